@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "client/cli/command.h"
+#include "client/cli/option_values.h"
 #include "client/toolkit/table.h"
 #include "client/web/cluster/routes.h"
 #include "client/web/data/routes.h"
@@ -123,14 +124,19 @@ class CreateTokenCommand final : public ResultCommand {
                    "read: view all; write: also change keys; admin: also the cluster")
         ->transform(CLI::IsMember({"read", "write", "admin"}, CLI::ignore_case))
         ->required();
+    TakeTime(app.add_option("--expires", life_seconds_, "How long it is valid; default: for ever"),
+             1, 36500.0 * 86'400, Seconds::kWhole);
     AddTokenFileOption(app, path_, "Token file; created if it does not exist")->required();
     AddExamples(app, {"web token create alice --role admin --tokens tokens.txt"});
   }
 
  private:
   absl::StatusOr<Result> Execute(CommandContext& context) override {
+    const int64_t expires_at = life_seconds_ == 0 ? 0
+                                                  : context.clock.WallMillis() / 1000 +
+                                                        static_cast<int64_t>(life_seconds_);
     ASSIGN_OR_RETURN(const std::string token,
-                     web::CreateToken(path_, name_, *web::ParseRole(role_)));
+                     web::CreateToken(path_, name_, *web::ParseRole(role_), expires_at));
     if (context.console.err_is_terminal && !context.console.json) {
       context.console.err << "The file holds only the token's hash, so it cannot be shown again.\n";
     }
@@ -139,6 +145,7 @@ class CreateTokenCommand final : public ResultCommand {
 
   std::string name_;
   std::string role_;
+  double life_seconds_ = 0;
   std::string path_;
 };
 
@@ -154,10 +161,14 @@ class ListTokensCommand final : public ResultCommand {
     ASSIGN_OR_RETURN(const web::Tokens tokens, web::ReadTokens(path_));
     Json list = Json::array();
     toolkit::Table table({"NAME", "ROLE"});
-    for (const web::Caller& token : tokens) {
+    for (const web::Token& token : tokens) {
       const std::string role(web::NameOf(token.role));
       list.push_back({{"name", token.name}, {"role", role}});
-      table.AddRow({token.name, role});
+      const int64_t end_ms = token.expires_at * 1000;
+      if (end_ms != 0) list.back()["expires_at_ms"] = end_ms;
+      table.AddRow(
+          {token.name,
+           end_ms == 0 ? role : fmt::format("{} until {} UTC", role, toolkit::UtcText(end_ms))});
     }
     return Result{{{"tokens", std::move(list)}}, tokens.empty() ? "no tokens\n" : table.Take()};
   }

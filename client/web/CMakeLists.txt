@@ -40,7 +40,7 @@ std::vector<flotilla::web::EmbeddedFile> flotilla::web::EmbeddedFiles() {
   endif()
 endfunction()
 
-flotilla_library(web DEPS flotilla::client flotilla::http flotilla::jwt flotilla_web_assets nlohmann_json::nlohmann_json)
+flotilla_library(web DEPS flotilla::client flotilla::http flotilla::jwt absl::time flotilla_web_assets nlohmann_json::nlohmann_json)
 
 file(GLOB_RECURSE assets CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR}/assets assets/*)
 list(FILTER assets INCLUDE REGEX "\\.(html|css|js|mjs|json|svg|png|ico|txt|wasm)$")

@@ -18,7 +18,11 @@
 namespace flotilla::web {
 namespace {
 
-constexpr size_t kMaxLoginBytes = 1024;
+constexpr size_t kMaxLoginBytes = tls::kMaxTokenBytes + 1024;
+// Browsers drop a cookie of more than 4 KiB, so a long JWT takes several. All but the last end with
+// a dot.
+constexpr size_t kCookieBytes = 3900;
+constexpr size_t kMaxCookies = kMaxLoginBytes * 4 / 3 / kCookieBytes + 1;
 
 metrics::Counter* RefusalCounter(const Services& services, const char* reason) {
   return &services.metrics->AddCounter("flotilla_web_denied_total",
@@ -53,9 +57,23 @@ absl::Status ForeignOrigin(const http::Message& request) {
 
 // "NAME=". Browsers share cookies among the ports of a host, so the name includes the port. It is
 // the port that the browser uses, which is the same for all instances behind a proxy.
-std::string CookiePrefixOf(const http::Message& request) {
+std::string CookiePrefixOf(const http::Message& request, size_t index) {
   const std::string port = http::Site::Requested(request).port;
-  return port.empty() ? "flotilla_token=" : fmt::format("flotilla_token_{}=", port);
+  return fmt::format("flotilla_token{}{}=", port.empty() ? "" : "_" + port,
+                     index == 0 ? "" : fmt::format(".{}", index));
+}
+
+// Empty: the request lacks it.
+std::string_view CookieIn(const http::Message& request, size_t index) {
+  const std::string prefix = CookiePrefixOf(request, index);
+  for (const auto& [name, value] : request.headers) {
+    if (name != "cookie") continue;
+    for (const absl::string_view part : absl::StrSplit(value, ';')) {
+      const std::string_view cookie = Trimmed(FromAbsl(part), " ");
+      if (cookie.starts_with(prefix)) return cookie.substr(prefix.size());
+    }
+  }
+  return "";
 }
 
 // Empty: the request has none.
@@ -67,19 +85,21 @@ std::string TokenIn(const http::Message& request, bool takes_cookie) {
     return std::string(Trimmed(authorization.substr(kBearer.size()), " "));
   }
   if (!takes_cookie) return "";
-  const std::string prefix = CookiePrefixOf(request);
-  for (const auto& [name, value] : request.headers) {
-    if (name != "cookie") continue;
-    for (const absl::string_view part : absl::StrSplit(value, ';')) {
-      const std::string_view cookie = Trimmed(FromAbsl(part), " ");
-      std::string token;
-      if (cookie.starts_with(prefix) &&
-          absl::WebSafeBase64Unescape(ToAbsl(cookie.substr(prefix.size())), &token)) {
-        return token;
-      }
-    }
+  std::string encoded(CookieIn(request, 0));
+  for (size_t i = 1; i < kMaxCookies && encoded.ends_with('.'); ++i) {
+    encoded.pop_back();
+    encoded += CookieIn(request, i);
   }
-  return "";
+  std::string token;
+  return absl::WebSafeBase64Unescape(encoded, &token) ? token : "";
+}
+
+Login LoginOf(const Token& token) {
+  auto caller = std::make_shared<auth::Caller>();
+  caller->credentials.serial = token.digest;
+  caller->name = token.name;
+  caller->role = token.role;
+  return {std::move(caller)};
 }
 
 }  // namespace
@@ -104,6 +124,7 @@ Access::Access(const TokenWatcher* tokens, const tls::Identity* identity,
       origins_(hosts_, origins),
       clock_(services.clock),
       users_(services.backend == nullptr ? nullptr : &services.backend->users()),
+      without_token_(LoginOf({"", tokens == nullptr ? Role::kAdmin : Role::kNone})),
       host_names_(hosts_),
       bad_hosts_{RefusalCounter(services, "host")},
       bad_origins_{RefusalCounter(services, "origin")},
@@ -144,8 +165,8 @@ absl::Status Access::CheckHost(const http::Message& request, const std::string& 
                     Shown(request.Header("host").value_or("")))));
 }
 
-absl::StatusOr<Caller> Access::Authenticate(std::string_view token, const std::string& peer) {
-  if (tokens_ == nullptr) return Caller{"", Role::kAdmin};
+absl::StatusOr<Login> Access::Authenticate(std::string_view token, const std::string& peer) {
+  if (tokens_ == nullptr) return without_token_;
   if (token.empty()) {
     // Not logged: each visit of the page begins with it.
     bad_tokens_.total->Increment();
@@ -153,12 +174,17 @@ absl::StatusOr<Caller> Access::Authenticate(std::string_view token, const std::s
         "this server requires a token: send the header \"Authorization: Bearer TOKEN\"");
   }
   const std::shared_ptr<const Tokens> tokens = tokens_->Current();
-  if (const Caller* const caller = FindToken(*tokens, tls::Sha256(token))) return *caller;
+  if (const Token* const listed = FindToken(*tokens, tls::Sha256(token))) {
+    if (!listed->HasExpired(clock_->WallMillis())) return LoginOf(*listed);
+    return Refuse(
+        bad_tokens_, peer,
+        absl::UnauthenticatedError(fmt::format("the token {} has expired", listed->name)));
+  }
   // Only the holder of a user's token learns more than that it is invalid.
   const absl::StatusOr<auth::CallerPtr> user =
       users_ == nullptr ? absl::UnauthenticatedError("there is no cluster")
                         : users_->Authenticate(token);
-  if (user.ok()) return Caller{(*user)->name, Role::kWrite, "", std::string(token)};
+  if (user.ok()) return Login{*user, std::string(token)};
   if (absl::IsUnavailable(user.status())) return user.status();
   const bool has_reason = auth::IsJwt(token) || errors::Is(user.status(), errors::kTokenExpired);
   return Refuse(bad_tokens_, peer,
@@ -166,44 +192,53 @@ absl::StatusOr<Caller> Access::Authenticate(std::string_view token, const std::s
                                                       : "the token is invalid or revoked"));
 }
 
-absl::StatusOr<Caller> Access::Authorize(const http::Message& request, const std::string& peer,
-                                         const Route& route) {
+absl::StatusOr<Login> Access::Authorize(const http::Message& request, const std::string& peer,
+                                        const Route& route) {
   const Role role = route.role;
   const bool is_own = origins_.IsOwn(request);
   if (!is_own && !origins_.IsListed(request)) {
     return Refuse(bad_origins_, peer, ForeignOrigin(request));
   }
-  if (tokens_ == nullptr) return Caller{"", Role::kAdmin};
-  if (role == Role::kNone) return Caller{};
+  if (tokens_ == nullptr || role == Role::kNone) return without_token_;
   // A page of another origin must not act with the login of the console's user.
   std::string token = TokenIn(request, /*takes_cookie=*/is_own);
   if (token.empty() && route.takes_basic) token = BasicCredentialsOf(request).second;
-  ASSIGN_OR_RETURN(Caller caller, Authenticate(token, peer));
-  if (caller.is_user() && !route.admits_users) {
+  ASSIGN_OR_RETURN(Login login, Authenticate(token, peer));
+  if (login.MayCall(route)) return login;
+  const auth::Caller& caller = *login.caller;
+  if (caller.role == Role::kNone) {
     return Refuse(
         bad_roles_, peer,
         absl::PermissionDeniedError(fmt::format("user {} may not call {} {}, which no grant allows",
                                                 Shown(caller.name), route.method, route.path)));
   }
-  if (caller.role >= role) return caller;
   return Refuse(bad_roles_, peer,
                 absl::PermissionDeniedError(fmt::format(
                     "this request requires the role {}, but the token {} has the role {}",
                     NameOf(role), caller.name, NameOf(caller.role))));
 }
 
-std::string Access::DescribeSession(const Caller& caller) const {
+std::string Access::DescribeSession(const auth::Caller& caller) const {
   return fmt::format(R"({{"login":{},"name":{},"role":"{}"}})", tokens_ != nullptr,
-                     QuoteJson(caller.name), caller.is_user() ? "user" : NameOf(caller.role));
+                     QuoteJson(caller.name),
+                     caller.role == Role::kNone ? "user" : NameOf(caller.role));
 }
 
-std::string Access::CookieFor(const http::Message& request, std::string_view token) const {
+void Access::SetCookies(const http::Message& request, std::string_view token,
+                        http::Response& response) const {
   // A proxy may terminate TLS.
   const bool is_https =
       identity_ != nullptr || request.Header("origin").value_or("").starts_with("https://");
-  return fmt::format("{}{}; Path=/; HttpOnly; SameSite=Strict{}{}", CookiePrefixOf(request),
-                     absl::WebSafeBase64Escape(ToAbsl(token)), is_https ? "; Secure" : "",
-                     token.empty() ? "; Max-Age=0" : "");
+  std::string rest = absl::WebSafeBase64Escape(ToAbsl(token));
+  for (size_t i = 0; i < kMaxCookies; ++i) {
+    const std::string part = rest.substr(0, kCookieBytes);
+    rest.erase(0, kCookieBytes);
+    if (i > 0 && part.empty() && CookieIn(request, i).empty()) break;
+    response.headers.emplace_back(
+        "Set-Cookie", fmt::format("{}{}{}; Path=/; HttpOnly; SameSite=Strict{}{}",
+                                  CookiePrefixOf(request, i), part, rest.empty() ? "" : ".",
+                                  is_https ? "; Secure" : "", part.empty() ? "; Max-Age=0" : ""));
+  }
 }
 
 void Access::LogIn(Call& call) {
@@ -213,14 +248,10 @@ void Access::LogIn(Call& call) {
   }
   // It is usually pasted.
   const std::string_view token = Trimmed(body["token"].get_ref<const std::string&>(), " \t\r\n");
-  const absl::StatusOr<Caller> caller = Authenticate(token, call.peer());
-  if (!caller.ok()) return call.Fail(caller.status());
-  if (caller->is_user()) {
-    return call.Fail(absl::PermissionDeniedError(
-        "the console shows all keyspaces, so it needs a token of `flotilla web token create`"));
-  }
-  http::Response response{.body = DescribeSession(*caller) + "\n"};
-  if (tokens_ != nullptr) response.headers = {{"Set-Cookie", CookieFor(call.request(), token)}};
+  const absl::StatusOr<Login> login = Authenticate(token, call.peer());
+  if (!login.ok()) return call.Fail(login.status());
+  http::Response response{.body = DescribeSession(*login->caller) + "\n"};
+  if (tokens_ != nullptr) SetCookies(call.request(), token, response);
   call.Respond(response);
 }
 
@@ -234,7 +265,9 @@ void Access::AddRoutes(Router& router) {
   router.Add(
       {.method = "DELETE", .path = path, .role = Role::kNone, .max_body_bytes = kMaxLoginBytes},
       [this](const CallPtr& call) {
-        call->Respond({204, "", "", {{"Set-Cookie", CookieFor(call->request(), "")}}});
+        http::Response response{204, "", ""};
+        SetCookies(call->request(), "", response);
+        call->Respond(response);
       });
 }
 

@@ -41,8 +41,8 @@ class Access {
   absl::Status CheckHost(const http::Message& request, const std::string& peer);
   // Refuses what a browser sends for a page of an origin that is not listed, and callers without
   // the role. Unauthenticated or PermissionDenied.
-  absl::StatusOr<Caller> Authorize(const http::Message& request, const std::string& peer,
-                                   const Route& route);
+  absl::StatusOr<Login> Authorize(const http::Message& request, const std::string& peer,
+                                  const Route& route);
 
   const http::Origins& origins() const { return origins_; }
 
@@ -58,11 +58,13 @@ class Access {
   };
 
   bool IsOwnHost(const http::Message& request);
-  absl::StatusOr<Caller> Authenticate(std::string_view token, const std::string& peer);
+  absl::StatusOr<Login> Authenticate(std::string_view token, const std::string& peer);
   absl::Status Refuse(Refusals& refusals, const std::string& peer, absl::Status status);
   void LogIn(Call& call);
-  std::string DescribeSession(const Caller& caller) const;
-  std::string CookieFor(const http::Message& request, std::string_view token) const;
+  std::string DescribeSession(const auth::Caller& caller) const;
+  // An empty `token` removes them.
+  void SetCookies(const http::Message& request, std::string_view token,
+                  http::Response& response) const;
 
   const TokenWatcher* const tokens_;
   const tls::Identity* const identity_;
@@ -70,6 +72,8 @@ class Access {
   const http::Origins origins_;
   const env::Clock* const clock_;
   const auth::Directory* const users_;
+  // An administrator if the server has no token file.
+  const Login without_token_;
   Mutex mutex_;
   // With the names of `certificate_`.
   http::HostNames host_names_ ABSL_GUARDED_BY(mutex_);

@@ -23,13 +23,28 @@
 
 namespace flotilla::web {
 
+// The sender of a request, from the token file or from the cluster's users.
+struct Login {
+  // Never null for a handler. Without a token it has no name.
+  auth::CallerPtr caller;
+  // Set for a user of the cluster. Its requests for keys go to the cluster with this token, so the
+  // stores check its grants.
+  std::string user_token = {};
+
+  bool is_user() const { return !user_token.empty(); }
+  bool MayCall(const Route& route) const {
+    return caller->role >= route.role || (is_user() && route.admits_users);
+  }
+  bool MayTryWrites() const { return caller->role >= Role::kWrite || is_user(); }
+};
+
 class Call final : public http::Exchange {
  public:
   // What the server found in the request's headers.
   struct Setup {
     // Null if no handler runs.
     const Router::Entry* entry = nullptr;
-    Caller caller;
+    Login login;
     http::Parameters parameters;
     http::Parameters query;
     // Without an entry: a refusal, or a file of the page.
@@ -40,7 +55,8 @@ class Call final : public http::Exchange {
   Call(Setup setup, std::string fixed_headers, const env::Clock* clock);
   ~Call() override;
 
-  const Caller& caller() const { return setup_.caller; }
+  const Login& login() const { return setup_.login; }
+  const auth::Caller& caller() const { return *setup_.login.caller; }
   // The decoded bytes of "{name}" or "{name...}". REQUIRES: the route's path has it.
   const std::string& Parameter(std::string_view name) const;
   // The first query parameter of that name, decoded; in a query, + is a space.

@@ -120,10 +120,14 @@ absl::Status OpenStreams::Add(const CallPtr& call) {
   return absl::OkStatus();
 }
 
-void OpenStreams::AbortRevoked(const Tokens& tokens) {
+void OpenStreams::AbortRevoked(const Tokens& tokens, int64_t wall_ms) {
   for (const CallPtr& call : List()) {
-    if (call->caller().is_user()) continue;
-    const Caller* const token = FindToken(tokens, call->caller().digest);
+    if (call->login().is_user()) continue;
+    const Token* const token = FindToken(tokens, call->caller().credentials.serial);
+    if (token != nullptr && token->HasExpired(wall_ms)) {
+      call->Fail(absl::UnauthenticatedError("the token has expired during the request"));
+      continue;
+    }
     if ((token == nullptr ? Role::kNone : token->role) >= call->setup().entry->route.role) continue;
     LOG_INFO("web: stream to {} closed: token {} was revoked", call->peer(), call->caller().name);
     call->Fail(absl::UnauthenticatedError("the token was revoked during the request"));
@@ -131,13 +135,17 @@ void OpenStreams::AbortRevoked(const Tokens& tokens) {
 }
 
 void OpenStreams::AbortRevoked(const auth::Directory& users) {
-  std::map<std::string, absl::Status> verdicts;
+  std::map<std::string, absl::StatusOr<auth::CallerPtr>> verdicts;
   for (const CallPtr& call : List()) {
-    if (!call->caller().is_user()) continue;
-    const auto [verdict, is_new] = verdicts.try_emplace(call->caller().user_token);
-    if (is_new) verdict->second = users.Authenticate(verdict->first).status();
-    if (verdict->second.ok()) continue;
-    call->FailWithEvent(absl::UnauthenticatedError(verdict->second.message()));
+    if (!call->login().is_user()) continue;
+    const auto [verdict, is_new] = verdicts.try_emplace(call->login().user_token);
+    auto& [token, user] = *verdict;
+    if (is_new) user = users.HolderOf(token);
+    if (!user.ok()) {
+      call->FailWithEvent(absl::UnauthenticatedError(user.status().message()));
+    } else if (!Login{*user, token}.MayCall(call->setup().entry->route)) {
+      call->FailWithEvent(absl::PermissionDeniedError("the user has lost its role"));
+    }
   }
 }
 
@@ -232,7 +240,7 @@ absl::StatusOr<Call::Setup> Dispatcher::Prepare(const http::Message& head, const
                                                 Router::Match match) {
   Call::Setup setup;
   setup.entry = match.entry;
-  ASSIGN_OR_RETURN(setup.caller, access_->Authorize(head, peer, match.entry->route));
+  ASSIGN_OR_RETURN(setup.login, access_->Authorize(head, peer, match.entry->route));
   RETURN_IF_ERROR(http::CheckEscapes(head.RawQuery()));
   setup.query = http::ParseQuery(head.RawQuery());
   RETURN_IF_ERROR(CheckQuery(setup.query, match.entry->route));
@@ -296,7 +304,7 @@ void Dispatcher::OpenKeyspace(const CallPtr& call) {
         call->SetKeyspace(*std::move(keyspace));
         Dispatch(call);
       },
-      call->caller().user_token);
+      call->login().user_token);
 }
 
 void Dispatcher::Dispatch(const CallPtr& call) {

@@ -31,7 +31,7 @@ class OpenStreams {
   // Unavailable: the limit is reached.
   absl::Status Add(const CallPtr& call);
   // Aborts those whose token is not among `tokens` with a sufficient role.
-  void AbortRevoked(const Tokens& tokens);
+  void AbortRevoked(const Tokens& tokens, int64_t wall_ms);
   void AbortRevoked(const auth::Directory& users);
   size_t Count() { return List().size(); }
 

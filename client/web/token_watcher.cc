@@ -18,21 +18,28 @@ namespace {
 
 constexpr env::Duration kTokenReadInterval = std::chrono::milliseconds(250);
 
+void Restrict(Token& token, const Token& other) {
+  token.role = std::min(token.role, other.role);
+  if (other.expires_at != 0 && (token.expires_at == 0 || other.expires_at < token.expires_at)) {
+    token.expires_at = other.expires_at;
+  }
+}
+
 // Returns the `tokens` that still have a valid line in the invalid file `text`, each with its
-// lowest role. So a typo in one line does not undo a revocation or a demotion in another.
+// lowest role and first expiry. So a typo in one line does not undo a revocation or a demotion in
+// another.
 Tokens StillListed(const Tokens& tokens, const std::string& text) {
-  std::map<std::string, Role> listed;
+  std::map<std::string, Token> listed;
   for (const absl::string_view line : absl::StrSplit(text, absl::ByAnyChar("\r\n"))) {
-    for (const Caller& token : ParseTokens(FromAbsl(line)).value_or(Tokens())) {
-      Role& role = listed.try_emplace(token.digest, token.role).first->second;
-      role = std::min(role, token.role);
+    for (const Token& token : ParseTokens(FromAbsl(line)).value_or(Tokens())) {
+      Restrict(listed.try_emplace(token.digest, token).first->second, token);
     }
   }
   Tokens kept;
-  for (const Caller& token : tokens) {
+  for (const Token& token : tokens) {
     const auto found = listed.find(token.digest);
     if (found == listed.end()) continue;
-    kept.push_back({token.name, std::min(token.role, found->second), token.digest});
+    Restrict(kept.emplace_back(token), found->second);
   }
   return kept;
 }

@@ -18,6 +18,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
+#include "absl/time/time.h"
 #include "client/web/api_error.h"
 #include "common/base/bytes.h"
 #include "common/base/file_descriptor.h"
@@ -35,6 +36,7 @@ constexpr size_t kMaxNameBytes = 64;
 // Lets scanners for leaked secrets recognize a token.
 constexpr char kTokenPrefix[] = "flt_";
 constexpr std::string_view kHashPrefix = "sha256:";
+constexpr std::string_view kExpiryPrefix = "expires:";
 constexpr char kTokenFileHead[] = "# Tokens of `flotilla web`: NAME ROLE sha256:HASH\n";
 
 absl::Status CheckTokenName(std::string_view name) {
@@ -72,7 +74,17 @@ std::vector<std::string> FieldsOf(std::string_view line) {
 }
 
 // The errors quote nothing: the line may hold a token that was pasted by mistake.
-absl::StatusOr<Caller> ParseTokenLine(const std::vector<std::string>& fields) {
+absl::StatusOr<Token> ParseTokenLine(std::vector<std::string> fields) {
+  absl::Time expiry = absl::UnixEpoch();
+  if (fields.size() > 3 && fields.back().starts_with(kExpiryPrefix)) {
+    const std::string time = fields.back().substr(kExpiryPrefix.size());
+    if (!absl::ParseTime(absl::RFC3339_sec, time, &expiry, nullptr) ||
+        absl::ToUnixSeconds(expiry) <= 0 ||
+        absl::ToCivilYear(expiry, absl::UTCTimeZone()).year() > 9999) {
+      return absl::InvalidArgumentError("an expiry must be like expires:2030-01-31T12:00:00Z");
+    }
+    fields.pop_back();
+  }
   // sha256sum appends the name of its input: "-", or "*-" in binary mode.
   const bool has_input_name = fields.size() == 4 && (fields[3] == "-" || fields[3] == "*-");
   if (fields.size() != 3 && !has_input_name) {
@@ -90,7 +102,7 @@ absl::StatusOr<Caller> ParseTokenLine(const std::vector<std::string>& fields) {
                     "`flotilla web token create` writes such a line",
                     kDigestDigits));
   }
-  return Caller{fields[0], *role, absl::HexStringToBytes(digits)};
+  return Token{fields[0], *role, absl::HexStringToBytes(digits), absl::ToUnixSeconds(expiry)};
 }
 
 absl::StatusOr<Tokens> ParseTokenFile(const std::string& path, std::string_view text) {
@@ -161,7 +173,7 @@ absl::StatusOr<Tokens> ParseTokens(std::string_view text) {
     ++number;
     const std::vector<std::string> fields = FieldsOf(line);
     if (fields.empty()) continue;
-    absl::StatusOr<Caller> token = ParseTokenLine(fields);
+    absl::StatusOr<Token> token = ParseTokenLine(fields);
     if (token.ok() && !(names.insert(token->name).second && digests.insert(token->digest).second)) {
       token = absl::InvalidArgumentError("an earlier line has the same name or hash");
     }
@@ -179,27 +191,34 @@ absl::StatusOr<Tokens> ReadTokens(const std::string& path) {
   return ParseTokenFile(path, text);
 }
 
-const Caller* FindToken(const Tokens& tokens, std::string_view digest) {
-  const Caller* found = nullptr;
-  for (const Caller& token : tokens) {
+const Token* FindToken(const Tokens& tokens, std::string_view digest) {
+  const Token* found = nullptr;
+  for (const Token& token : tokens) {
     if (tls::EqualInConstantTime(token.digest, digest)) found = &token;
   }
   return found;
 }
 
-absl::StatusOr<std::string> CreateToken(const std::string& path, std::string_view name, Role role) {
+absl::StatusOr<std::string> CreateToken(const std::string& path, std::string_view name, Role role,
+                                        int64_t expires_at) {
   RETURN_IF_ERROR(CheckTokenName(name));
   // Hexadecimal, so that a double click selects all of it.
   const std::string token = kTokenPrefix + absl::BytesToHexString(tls::RandomSecret(kSecretBytes));
   const TokenEdit add = [&](std::string& text) -> absl::Status {
     ASSIGN_OR_RETURN(const Tokens tokens, ParseTokenFile(path, text));
-    if (std::ranges::find(tokens, name, &Caller::name) != tokens.end()) {
+    if (std::ranges::find(tokens, name, &Token::name) != tokens.end()) {
       return absl::AlreadyExistsError(fmt::format(
           "{} already has a token named {}: revoke it, or use another name", path, name));
     }
     if (!text.empty() && !text.ends_with('\n')) text += '\n';
-    text += fmt::format("{} {} {}{}\n", name, NameOf(role), kHashPrefix,
+    text += fmt::format("{} {} {}{}", name, NameOf(role), kHashPrefix,
                         absl::BytesToHexString(tls::Sha256(token)));
+    if (expires_at != 0) {
+      text += fmt::format(" {}{}", kExpiryPrefix,
+                          absl::FormatTime("%Y-%m-%dT%H:%M:%SZ", absl::FromUnixSeconds(expires_at),
+                                           absl::UTCTimeZone()));
+    }
+    text += '\n';
     return absl::OkStatus();
   };
   RETURN_IF_ERROR(EditTokenFile(path, /*creates=*/true, add));
@@ -211,13 +230,13 @@ absl::Status RevokeToken(const std::string& path, std::string_view name) {
   return EditTokenFile(path, /*creates=*/false, [&](std::string& text) {
     std::set<std::string> digests;
     for (const std::string_view line : LinesOf(text)) {
-      const absl::StatusOr<Caller> token = ParseTokenLine(FieldsOf(line));
+      const absl::StatusOr<Token> token = ParseTokenLine(FieldsOf(line));
       if (token.ok() && token->name == name) digests.insert(token->digest);
     }
     std::string kept;
     for (const std::string_view line : LinesOf(text)) {
       const std::vector<std::string> fields = FieldsOf(line);
-      const absl::StatusOr<Caller> token = ParseTokenLine(fields);
+      const absl::StatusOr<Token> token = ParseTokenLine(fields);
       const bool is_revoked =
           token.ok() ? digests.contains(token->digest) : !fields.empty() && fields.front() == name;
       if (!is_revoked) kept += line;

@@ -2,11 +2,13 @@
 //
 //   alice admin sha256:9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08
 //
+// A line may end with an expiry, like expires:2030-01-31T12:00:00Z.
 // A token has 256 random bits, so a fast hash without salt protects it.
 #ifndef FLOTILLA_CLIENT_WEB_TOKENS_H_
 #define FLOTILLA_CLIENT_WEB_TOKENS_H_
 
 #include <cstddef>
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -22,38 +24,36 @@ using auth::NameOf;
 using auth::ParseRole;
 using auth::Role;
 
-// The sender of a request.
-struct Caller {
-  // The token's name; empty without a token.
+// A line of the file.
+struct Token {
   std::string name;
-  // kAdmin if the server has no token file.
   Role role = Role::kNone;
   // SHA-256 of the token, 32 bytes.
   std::string digest = {};
-  // Set for a user of the cluster, who is not in the file. Its requests go to the cluster with this
-  // token, so its grants limit them. Its role is kWrite.
-  std::string user_token = {};
+  // In seconds since the Unix epoch; 0: never.
+  int64_t expires_at = 0;
 
-  bool is_user() const { return !user_token.empty(); }
-  bool operator==(const Caller&) const = default;
+  bool HasExpired(int64_t wall_ms) const { return expires_at != 0 && wall_ms / 1000 >= expires_at; }
+  bool operator==(const Token&) const = default;
 };
 
 inline constexpr size_t kMaxTokenFileBytes = 1 << 20;
 
-using Tokens = std::vector<Caller>;
+using Tokens = std::vector<Token>;
 
 // InvalidArgument names the line and the problem.
 absl::StatusOr<Tokens> ParseTokens(std::string_view text);
 // Errors name the file.
 absl::StatusOr<Tokens> ReadTokens(const std::string& path);
 // Null: there is none. The time does not depend on the contents of the digests.
-const Caller* FindToken(const Tokens& tokens, std::string_view digest);
+const Token* FindToken(const Tokens& tokens, std::string_view digest);
 
 // These replace the file atomically, and keep its comments, owner and mode. Concurrent changes on
 // one machine are serialized.
 
 // Returns the new token. Creates the file if there is none. AlreadyExists: the name is in use.
-absl::StatusOr<std::string> CreateToken(const std::string& path, std::string_view name, Role role);
+absl::StatusOr<std::string> CreateToken(const std::string& path, std::string_view name, Role role,
+                                        int64_t expires_at = 0);
 // NotFound: no token has the name.
 absl::Status RevokeToken(const std::string& path, std::string_view name);
 

@@ -182,7 +182,7 @@ class WebServer::Impl {
     if (options_.tokens.empty()) return absl::OkStatus();
     tokens_ = std::make_unique<TokenWatcher>(
         options_.tokens, &metrics_,
-        [this](const Tokens& tokens) { streams_.AbortRevoked(tokens); });
+        [this](const Tokens& tokens) { streams_.AbortRevoked(tokens, clock_.WallMillis()); });
     return tokens_->Start();
   }
 

@@ -224,6 +224,15 @@ class CredentialsTest(unittest.TestCase):
         cluster.audited("ada .*create keyspace")
         self.assertEqual(cluster.cli("access", "show")["roles"], [{"name": "ada", "role": "admin"}])
 
+    def test_a_token_of_the_web_servers_file_expires(self) -> None:
+        cluster = self.enterContext(harness.Cluster())
+        file = ["--tokens", cluster.directory / "tokens.txt"]
+        short, long = (cluster.cli("web", "token", "create", life, "--role", "read", "--expires", life, *file)["token"]
+                       for life in ("1s", "1d"))
+        web = cluster.serve(*file)
+        harness.await_that("it expires", lambda: "has expired" in ask(web, short, "GET", "/api/session")[1])
+        self.assertEqual(ask(web, long, "GET", "/api/session")[0], 200)
+
 
 if __name__ == "__main__":
     harness.main()

@@ -23,7 +23,7 @@ class WebRequestTarget final : public FuzzTarget {
 
   void Run(std::string_view input) override {
     if (const auto tokens = web::ParseTokens(input); tokens.ok()) {
-      for (const web::Caller& token : *tokens)
+      for (const web::Token& token : *tokens)
         CHECK(web::FindToken(*tokens, token.digest) == &token);
     }
     http::RequestReader whole({.body_bytes = SIZE_MAX});

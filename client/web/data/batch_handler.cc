@@ -33,11 +33,10 @@ absl::Status StartBatch(const Request& request, std::string body, toolkit::ByteF
   const absl::StatusOr<std::string> text = DecodeText(std::move(body));
   if (!text.ok()) return InvalidAt("the body", text.status());
   ASSIGN_OR_RETURN(Batch batch, ParseBatch(*text, request.keys));
-  const Caller& caller = request.call->caller();
-  if (caller.role < Role::kWrite && batch.MayWrite()) {
+  if (!request.call->login().MayTryWrites() && batch.MayWrite()) {
     return absl::PermissionDeniedError(fmt::format(
         "put, delete and delete_range need the role write; the token {} has the role read",
-        caller.name));
+        request.call->caller().name));
   }
   auto done = [request, form, request_bytes = text->size()](absl::StatusOr<Outcome> outcome) {
     if (!outcome.ok()) return request.call->Fail(outcome.status());

@@ -69,7 +69,7 @@ absl::Status SubmitStatements(Service& service, Job job) {
   }
   job.share = std::make_shared<MemoryBudget::Share>(service.scripts());
   RETURN_IF_ERROR(job.share->Resize(BytesOf(job.request.scripts)));
-  if (call.caller().role < Role::kWrite) job.on_write = OnWrite::kRefuse;
+  if (!call.login().MayTryWrites()) job.on_write = OnWrite::kRefuse;
   service.Submit(std::move(job));
   return absl::OkStatus();
 }

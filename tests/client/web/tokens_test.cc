@@ -42,7 +42,7 @@ TEST_F(TokensTest, ReadsFilesAsPeopleSaveThem) {
     folder_.Write("tokens", text);
     const absl::StatusOr<Tokens> tokens = ReadTokens(path_);
     ASSERT_TRUE(tokens.ok()) << tokens.status();
-    EXPECT_THAT(*tokens, ElementsAre(Caller{"ann", Role::kRead, tls::Sha256("test")}));
+    EXPECT_THAT(*tokens, ElementsAre(Token{"ann", Role::kRead, tls::Sha256("test")}));
   }
 }
 
@@ -122,6 +122,17 @@ TEST_F(TokensTest, ConcurrentChangesAreAllKept) {
   }
   for (std::thread& thread : threads) thread.join();
   EXPECT_EQ(ReadTokens(path_).value().size(), 8u);
+}
+
+TEST(TokenExpiryTest, ALineMayEndWithOne) {
+  const std::string line = "ann read sha256:" + std::string(64, 'a') + " expires:";
+  const absl::StatusOr<Tokens> tokens = ParseTokens(line + "1970-01-01T01:01:00+01:00");
+  ASSERT_TRUE(tokens.ok()) << tokens.status();
+  EXPECT_FALSE(tokens->front().HasExpired(59'999));
+  EXPECT_TRUE(tokens->front().HasExpired(60'000));
+  for (const char* bad : {"", "soon", "2030-01-31", "1970-01-01T00:00:00Z", "infinite-future"}) {
+    EXPECT_FALSE(ParseTokens(line + bad).ok()) << bad;
+  }
 }
 
 }  // namespace
