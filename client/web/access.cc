@@ -218,10 +218,12 @@ absl::StatusOr<Login> Access::Authorize(const http::Message& request, const std:
                     NameOf(role), caller.name, NameOf(caller.role))));
 }
 
-std::string Access::DescribeSession(const auth::Caller& caller) const {
-  return fmt::format(R"({{"login":{},"name":{},"role":"{}"}})", tokens_ != nullptr,
+std::string Access::DescribeSession(const Login& login) const {
+  const auth::Caller& caller = *login.caller;
+  return fmt::format(R"({{"login":{},"name":{},"role":"{}"{}}})", tokens_ != nullptr,
                      QuoteJson(caller.name),
-                     caller.role == Role::kNone ? "user" : NameOf(caller.role));
+                     caller.role == Role::kNone ? "user" : NameOf(caller.role),
+                     login.is_user() ? R"(,"is_user":true)" : "");
 }
 
 void Access::SetCookies(const http::Message& request, std::string_view token,
@@ -250,7 +252,7 @@ void Access::LogIn(Call& call) {
   const std::string_view token = Trimmed(body["token"].get_ref<const std::string&>(), " \t\r\n");
   const absl::StatusOr<Login> login = Authenticate(token, call.peer());
   if (!login.ok()) return call.Fail(login.status());
-  http::Response response{.body = DescribeSession(*login->caller) + "\n"};
+  http::Response response{.body = DescribeSession(*login) + "\n"};
   if (tokens_ != nullptr) SetCookies(call.request(), token, response);
   call.Respond(response);
 }
@@ -258,7 +260,7 @@ void Access::LogIn(Call& call) {
 void Access::AddRoutes(Router& router) {
   const std::string path = "/api/session";
   router.Add({.method = "GET", .path = path, .role = Role::kRead, .admits_users = true},
-             [this](const CallPtr& call) { call->RespondJson(DescribeSession(call->caller())); });
+             [this](const CallPtr& call) { call->RespondJson(DescribeSession(call->login())); });
   router.Add(
       {.method = "POST", .path = path, .role = Role::kNone, .max_body_bytes = kMaxLoginBytes},
       [this](const CallPtr& call) { LogIn(*call); });

@@ -61,7 +61,7 @@ class Access {
   absl::StatusOr<Login> Authenticate(std::string_view token, const std::string& peer);
   absl::Status Refuse(Refusals& refusals, const std::string& peer, absl::Status status);
   void LogIn(Call& call);
-  std::string DescribeSession(const auth::Caller& caller) const;
+  std::string DescribeSession(const Login& login) const;
   // An empty `token` removes them.
   void SetCookies(const http::Message& request, std::string_view token,
                   http::Response& response) const;

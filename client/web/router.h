@@ -55,8 +55,9 @@ struct Route {
   bool takes_preconditions = false;
   // The token may also come as the password of HTTP Basic.
   bool takes_basic = false;
-  // Users of the cluster may call it. The handler must reach the cluster only through
-  // Call::keyspace(), whose clients have the caller's token, and keep nothing for other callers.
+  // Users of the cluster may call it without the role. The handler must reach keys only through
+  // Call::keyspace(), whose clients have the caller's token, and keep nothing for other callers. It
+  // cuts other answers with common/auth/visible.h.
   bool admits_users = false;
 };
 

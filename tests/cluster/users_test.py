@@ -211,7 +211,10 @@ class TokensTest(unittest.TestCase):
 
         routes = set(re.findall(r'method="(\w+)".*route="([^"]+)"', ask(web, admin, "GET", "/metrics")[1]))
         self.assertGreater(len(routes), 50)
-        without_keys = {"/health", "/ready", "/readyz", "/status", "/nodes", "/api/session"}
+        without_keys = {"/health", "/ready", "/readyz", "/status", "/nodes", "/api/session", "/api/usage", "/api/users"}
+        for route in "/api/usage", "/api/users":
+            self.assertIn("orders", text := ask(web, token, "GET", route)[1])
+            self.assertNotIn("billing", text)
         batch = b'{"operations":[{"op":"put","key":"secret","value":"2"}]}'
         bodies = {"/raw": batch, "/txn": batch, "/query": b'{"count":true}', "/db/load": b"CREATE TABLE loaded(x);",
                   "/boot": b"CREATE TABLE booted(x);", "/db/query": b'["SELECT 1"]',

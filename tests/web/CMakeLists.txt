@@ -17,6 +17,7 @@ flotilla_browser_test(web_console_size_test console_size_test.py DEPENDS flotill
 flotilla_browser_test(web_console_outage_test console_outage_test.py DEPENDS flotilla flotilla-pd flotilla-store LABELS slow)
 flotilla_browser_test(web_console_backups_test console_backups_test.py DEPENDS flotilla flotilla-pd flotilla-store LABELS slow)
 flotilla_browser_test(web_console_usage_test console_usage_test.py DEPENDS flotilla flotilla-pd flotilla-store LABELS slow)
+flotilla_browser_test(web_console_users_test console_users_test.py DEPENDS flotilla flotilla-pd flotilla-store LABELS slow)
 flotilla_browser_test(web_tutorial_test tutorial_test.py DEPENDS flotilla flotilla-pd flotilla-store LABELS slow)
 flotilla_browser_test(web_query_test query_test.py CASES QueryTest DEPENDS flotilla flotilla-pd flotilla-store LABELS slow)
 flotilla_browser_test(web_query_time_test query_test.py CASES QueryTimeTest DEPENDS flotilla flotilla-pd flotilla-store

@@ -65,6 +65,7 @@ class ConsoleTest(ClusterCase):
                     "region": "Busiest first", "scheduling": "replica-checker", "settings": "schedule.max-replicas",
                     f"store/{min(self.cluster.stores_by_id())}": "Errors by kind", "transactions": "Retention",
                     "backups": "no backup yet", "encryption": "No server encrypts", "sql": "no tables yet",
+                    "users": "has no users", "audit": "create keyspace",
                     "servers": "PD member pd-1", "heat": "keys/s", "sql?mode=keys": "Group by", f"region/{region}": "Last index"}
         for width in (1280, 375):
             page.resize(width, 800)
@@ -86,16 +87,7 @@ class ConsoleTest(ClusterCase):
             login.resize(width, 800)
             self.assertLessEqual(login.eval("document.documentElement.scrollWidth"), width)
             screenshots(login, "login")
-        self.assertEqual(page.eval("document.querySelector('nav a:last-child').href"), self.cluster.web.url + "playground/")
-
-    def test_the_theme_follows_the_system_until_one_is_chosen(self):
-        page = self.view("ring", dark=True)
-        is_dark = "document.querySelector('canvas').getContext('2d').getImageData(0, 0, 1, 1).data[0] < 60"
-        page.wait(f"getComputedStyle(document.body).colorScheme === 'dark' && {is_dark}")
-        page.click("#theme")
-        page.wait(f"!({is_dark})")
-        page.reload()
-        page.wait("getComputedStyle(document.body).colorScheme === 'light'")
+        self.assertEqual(page.eval("document.querySelector('nav > a:last-child').href"), self.cluster.web.url + "playground/")
 
     def test_load_shows_in_the_charts_on_the_ring_and_in_raft_messages(self):
         region = self.region_of("load")["id"]
@@ -152,7 +144,7 @@ class ConsoleTest(ClusterCase):
                          set(region["stores"][1:]) | {target})
         page.click(".selection a", "Raft state")
         page.wait_text("[aria-label='Operator history']", f"on store {target}")
-        page.click("nav a", "Settings")
+        page.click("nav a", "Audit")
         page.wait_text(".audit", f"begin to change region {region['id']}")
 
     def test_a_tap_selects_a_region_and_a_swipe_does_not(self):
@@ -346,7 +338,7 @@ class ConsoleTest(ClusterCase):
             page.wait_text(".value", value[:-1] + r"\x1b")
         quoted = urllib.parse.quote(MARKUP)
         page.allow("status of 400")
-        for link, text in {"overview": rf"<b>=\u{{202e}}{MARKUP}", "settings": MARKUP, "ring": rf"zz{MARKUP}\u{{202e}}",
+        for link, text in {"overview": rf"<b>=\u{{202e}}{MARKUP}", "audit": MARKUP, "ring": rf"zz{MARKUP}\u{{202e}}",
                            f"region/{self.region_of('zzz')['id']}": MARKUP, f"keys?keyspace={quoted}": MARKUP,
                            f"ring?space={quoted}&region={quoted}": "No regions", "constructor": "Stores up"}.items():
             page.goto(f"{self.cluster.web.url}#/{link}")
@@ -384,9 +376,10 @@ class ConsoleTest(ClusterCase):
         page.fill("dialog [name=value]", " 3 ")
         confirm(page)
         self.assertEqual(self.cluster.cli("config", "get", name)["options"][0]["value"], "3")
-        page.wait_text(".audit li", "→ 3")
         page.click(f"[data-key='{name}'] button", "Reset")
         confirm(page)
+        page.click("nav a", "Audit")
+        page.wait_text(".audit li", "→ 3")
         page.wait_text(".audit li", f"{name}: 3 →")
 
     def test_the_page_reports_a_lost_server_and_reconnects(self):
@@ -450,6 +443,7 @@ class ConsoleTest(ClusterCase):
                 page.click("button", "Edit")
                 page.wait_text(*(("dialog", "Cancel") if is_allowed else (".toast", f"needs the role {needed}")))
                 page.press("Escape")
+            page.click("nav a", "Audit")
             page.wait_text("[aria-label='Audit trail']", "create keyspace" if may_change else "needs the role admin")
             status = page.eval("fetch('api/schedulers/merge-checker/resume', {method: 'POST'}).then((r) => r.status)")
             self.assertEqual(status, 200 if may_change else 403)

@@ -42,6 +42,16 @@ class UsageTest(ClusterCase):
         page.wait_text("main", "No server encrypts")
         self.assertNotIn("retire", page.text("main"))
 
+    def test_the_theme_follows_the_system_until_one_is_chosen(self):
+        self.cluster = self.enterContext(ConsoleCluster())
+        page = self.view("ring", dark=True)
+        is_dark = "document.querySelector('canvas').getContext('2d').getImageData(0, 0, 1, 1).data[0] < 60"
+        page.wait(f"getComputedStyle(document.body).colorScheme === 'dark' && {is_dark}")
+        page.click("#theme")
+        page.wait(f"!({is_dark})")
+        page.reload()
+        page.wait("getComputedStyle(document.body).colorScheme === 'light'")
+
     def test_a_sample_without_neighbours_is_a_dot(self):
         self.cluster = self.enterContext(ConsoleCluster())
         dots = self.view("usage").eval("""import('./console/chart.js').then(({loadCharts}) => {

@@ -16,6 +16,8 @@
 #include "client/web/cluster/advice.h"
 #include "client/web/cluster/monitor.h"
 #include "client/web/cluster/transactions.h"
+#include "client/web/cluster/user_view.h"
+#include "common/auth/visible.h"
 #include "common/base/status_macros.h"
 #include "common/env/thread_scheduler.h"
 #include "flotilla/client/txn_client.h"
@@ -103,9 +105,10 @@ absl::StatusOr<toolkit::Json> DescribeBackups(Backend& backend) {
   return toolkit::JobsToJson(status);
 }
 
-absl::StatusOr<toolkit::Json> DescribeUsage(Backend& backend) {
+absl::StatusOr<toolkit::Json> DescribeUsage(const Backend& backend, const Login& login) {
   ASSIGN_OR_RETURN(client::Admin* const admin, backend.admin());
-  ASSIGN_OR_RETURN(const usage::v1::GetUsageResponse usage, admin->Usage());
+  ASSIGN_OR_RETURN(usage::v1::GetUsageResponse usage, admin->Usage());
+  auth::KeepVisible(usage, *login.caller);
   return toolkit::UsageToJson(usage);
 }
 
@@ -148,9 +151,20 @@ void AddReportRoutes(Router& router, Backend* backend, const env::Clock* clock) 
   add("/api/plain-locks", [=] { return ListPlainLocks(*backend, *clock); });
   add("/api/gc", [=] { return DescribeGc(*backend); });
   add("/api/backups", [=] { return DescribeBackups(*backend); });
-  add("/api/usage", [=] { return DescribeUsage(*backend); });
   add("/api/encryption", [=] { return DescribeEncryption(*backend, *clock); });
   add("/api/servers", [=] { return DescribeServers(*backend, *clock); });
+  const auto add_for_users = [&router, backend](const char* path, auto report) {
+    router.Add({.method = "GET",
+                .path = path,
+                .role = Role::kRead,
+                .run_on = RunOn::kWorker,
+                .admits_users = true},
+               [backend, report](const CallPtr& call) {
+                 Respond(*call, report(*backend, call->login()));
+               });
+  };
+  add_for_users("/api/usage", &DescribeUsage);
+  add_for_users("/api/users", &DescribeUsers);
 }
 
 void SendSamples(Monitor& monitor, const CallPtr& call) {

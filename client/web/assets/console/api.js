@@ -29,14 +29,23 @@ export const session = {
   name: "",
   /** Empty: not logged in. */
   role: "",
+  /** The token is that of a user of the cluster, and not one of the server's file. */
+  is_user: false,
   /** The server refused the cookie. */
   onExpired: () => {},
   /** The token's role has changed while the page was open. */
   onRoleChanged: () => {},
 };
 
-/** @param {string} role */
-export const hasRole = (role) => ROLES.indexOf(session.role) >= ROLES.indexOf(role);
+/** A user without a role sees its keys, but not the cluster. */
+export const hasOnlyGrants = () => session.role === "user";
+
+/**
+ * A user may try to write, because the stores decide by its grants.
+ * @param {string} role
+ */
+export const hasRole = (role) => (role === "write" && session.is_user)
+  || ROLES.indexOf(session.role) >= ROLES.indexOf(role);
 
 /**
  * Returns the JSON of the response, or null if it has none.
@@ -82,7 +91,7 @@ export async function loadSession(token) {
     ? await request("GET", "api/session")
     : await request("POST", "api/session", { token });
   const before = session.role;
-  Object.assign(session, answer);
+  Object.assign(session, { is_user: false }, answer);
   if (before && before !== session.role) session.onRoleChanged();
 }
 

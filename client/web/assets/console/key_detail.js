@@ -1,5 +1,5 @@
 // One key: its value, its TTL, and the replicas of its region.
-import { ApiError, request } from "./api.js";
+import { ApiError, hasOnlyGrants, request } from "./api.js";
 import { h } from "./dom.js";
 import {
   NONE, bytesToNodes, duration, fromHex, hexDump, indentJson, size, toText, whole,
@@ -139,7 +139,7 @@ export function keyDetail(update, onReload) {
       follower.watch(0);
     }
     if (!wanted) return;
-    watchRegionOf(wanted);
+    if (!hasOnlyGrants()) watchRegionOf(wanted);
     const loaded = await loadEntry(wanted).then(
       (entry) => ({ entry, forms: entry ? formsOf(entry.value) : undefined }),
       (error) => ({ error: errorText(error) }));
@@ -163,7 +163,7 @@ export function keyDetail(update, onReload) {
       : card("Key", entry === null && create, name,
         error ? errorWithRetry(error, reload)
           : empty(entry === null ? "This key does not exist." : "Loading.")),
-    replicasCard(follower)];
+    !hasOnlyGrants() && replicasCard(follower)];
   }
 
   return { show, render };

@@ -1,5 +1,6 @@
 // The frame of the console: login, the stream of events, banners, and the choice of the view.
-import { ApiError, follow, loadSession, request, session } from "./api.js";
+import { ApiError, follow, hasOnlyGrants, loadSession, request, session } from "./api.js";
+import { auditView } from "./audit.js";
 import { backupsView } from "./backups.js";
 import { byId, h, input, patch } from "./dom.js";
 import { clock, counted } from "./format.js";
@@ -18,7 +19,8 @@ import { sqlView } from "./sql.js";
 import { storeView } from "./store.js";
 import { transactionsView } from "./transactions.js";
 import { usageView } from "./usage.js";
-import { badge, errorNote, errorText, field, toast } from "./widgets.js";
+import { linkToKeys, usersView } from "./users.js";
+import { badge, errorNote, errorText, field, linkTo, toast } from "./widgets.js";
 
 /** @typedef {import("./widgets.js").View} View */
 
@@ -33,12 +35,16 @@ const VIEWS = new Map(Object.entries({
   store: storeView,
   servers: serversView,
   transactions: transactionsView,
+  users: usersView,
   usage: usageView,
+  audit: auditView,
   backups: backupsView,
   encryption: encryptionView,
   scheduling: schedulingView,
   settings: settingsView,
 }));
+const VIEWS_WITHOUT_ROLE = ["users", "keys", "sql", "usage"];
+const GRANTS_INTERVAL_MS = 3000;
 const THEMES = ["auto", "light", "dark"];
 const RETRY_MS = 1000;
 
@@ -46,6 +52,13 @@ const RETRY_MS = 1000;
 let current = null;
 let stopFollowing = () => {};
 let lastEventAt = 0;
+/** @type {boolean | null} Whether the page holds a user's grants, or the cluster's state. */
+let followsGrants = null;
+
+/** @param {string} name */
+const isOffered = (name) => (hasOnlyGrants() ? VIEWS_WITHOUT_ROLE.includes(name) : VIEWS.has(name));
+/** @param {Element} link */
+const viewOf = (link) => (/^#\/(\w+)/.exec(link.getAttribute("href") || "") || [])[1];
 
 function clusterOutage() {
   const answering = model.members.filter((member) => member.healthy).length;
@@ -69,7 +82,7 @@ function bannerContent() {
 function healthBadge() {
   const { problems, complete } = model.status;
   if (model.connection === "lost") return badge("bad", "Offline");
-  if (!session.role) return null;
+  if (!session.role || hasOnlyGrants()) return null;
   if (unavailable.size) return h("a", { href: "#/overview" }, badge("bad", "Unavailable"));
   if (clusterOutage()) return badge("bad", "No cluster");
   if (!complete) return badge("", "Connecting");
@@ -97,7 +110,7 @@ function leaveView() {
 function route() {
   if (!session.role) return;
   const [, word, id, query] = /^#?\/?(\w*)\/?(\d*)[^?]*\??(.*)/.exec(location.hash) || [];
-  const name = VIEWS.has(word) ? word : "overview";
+  const name = isOffered(word) ? word : hasOnlyGrants() ? "users" : "overview";
   if (!current || current.name !== name) {
     leaveView();
     current = { name, view: (VIEWS.get(name) || overviewView)() };
@@ -107,18 +120,61 @@ function route() {
     scrollTo(0, 0);
   }
   for (const link of document.querySelectorAll("nav a")) {
-    const isCurrent = link.getAttribute("href") === `#/${name}`;
+    const isCurrent = viewOf(link) === name;
+    link.toggleAttribute("hidden", !!viewOf(link) && !isOffered(viewOf(link)));
     link.setAttribute("aria-current", isCurrent ? "page" : "false");
     if (isCurrent) document.title = `${link.textContent} · Flotilla`;
+  }
+  for (const group of document.querySelectorAll("nav div")) {
+    group.toggleAttribute("hidden", !group.querySelector("a:not([hidden])"));
   }
   const { navigate } = current.view;
   if (navigate) navigate({ id: Number(id), query: new URLSearchParams(query) });
   render();
 }
 
+/** @param {import("./users.js").Users} users */
+function offerKeyspaces({ holders }) {
+  const grants = holders.flatMap((holder) => holder.grants);
+  model.spaces = [...new Set(grants.map((grant) => grant.keyspace))]
+    .map((keyspace, id) => ({ id, keyspace, transactional: false, arcs: 0 }));
+  // The default keyspace is usually not the user's.
+  const keys = grants.find((grant) => !grant.database);
+  const sql = grants.find((grant) => !grant.prefix_hex);
+  for (const link of document.querySelectorAll("nav a")) {
+    if (keys && viewOf(link) === "keys") link.setAttribute("href", linkToKeys(keys));
+    if (sql && viewOf(link) === "sql") {
+      link.setAttribute("href", linkTo("sql", { keyspace: sql.keyspace, db: sql.database }));
+    }
+  }
+}
+
+/** Takes the place of the cluster's events, until the returned function is called. */
+function followGrants() {
+  let isStopped = false;
+  const poll = async () => {
+    if (isStopped) return;
+    if (!document.hidden) {
+      const users = await loadSession().then(() => request("GET", "api/users")).catch(() => null);
+      if (isStopped) return;
+      if (users) offerKeyspaces(users);
+      model.connection = users ? "live" : "lost";
+      render();
+    }
+    setTimeout(poll, GRANTS_INTERVAL_MS);
+  };
+  poll();
+  return () => {
+    isStopped = true;
+  };
+}
+
 function start() {
   stopFollowing();
-  stopFollowing = follow("api/events", (event, isSnapshot) => {
+  // This drops what the page holds from the earlier role.
+  if (followsGrants === !hasOnlyGrants()) return location.reload();
+  followsGrants = hasOnlyGrants();
+  stopFollowing = followsGrants ? followGrants() : follow("api/events", (event, isSnapshot) => {
     lastEventAt = Date.now();
     applyEvent(event, isSnapshot);
     render();
@@ -138,7 +194,7 @@ function showLogin(why) {
   for (const dialog of document.querySelectorAll("dialog")) dialog.close();
   Object.assign(session, { login: true, name: "", role: "" });
   model.connection = "connecting";
-  const token = input({ id: "token", type: "password", required: true, placeholder: "flt_…" });
+  const token = input({ id: "token", type: "password", required: true });
   const errors = h("div.errors", {}, why && errorNote(why));
   /** @param {Event} event */
   const onsubmit = async (event) => {
@@ -152,7 +208,8 @@ function showLogin(why) {
   };
   byId("view").replaceChildren(h("form.card.stack.login", { onsubmit },
     h("h1", {}, "Log in"), field("Token", token), errors, h("button.primary", {}, "Log in"),
-    h("p.muted.small", {}, "An administrator creates tokens with ",
+    h("p.muted.small", {}, "Use a JWT, or a token of ",
+      h("code", {}, "flotilla token create"), " or ",
       h("code", {}, "flotilla web token create"), ".")));
   token.focus();
   render();
@@ -197,7 +254,7 @@ function applyTheme(step) {
 }
 
 session.onExpired = () => showLogin("The token is no longer valid.");
-session.onRoleChanged = render;
+session.onRoleChanged = () => (followsGrants === hasOnlyGrants() ? render() : start());
 byId("theme").onclick = () => applyTheme(1);
 byId("skip").onclick = () => byId("view").focus();
 matchMedia("(prefers-color-scheme: dark)").addEventListener("change", render);

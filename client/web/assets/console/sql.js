@@ -1,5 +1,5 @@
 // The view SQL: statements on a database, and map/reduce queries over keys.
-import { ApiError, request } from "./api.js";
+import { ApiError, hasOnlyGrants, request } from "./api.js";
 import { h, input, options, patch, select } from "./dom.js";
 import { counted, latency, size } from "./format.js";
 import { model } from "./model.js";
@@ -168,6 +168,22 @@ function chooser() {
   };
 }
 
+/**
+ * A user of single databases may not list them, and an attempt would be in the audit log.
+ * @param {URLSearchParams} place
+ * @returns {Promise<string[]>}
+ */
+async function listDatabases(place) {
+  if (hasOnlyGrants()) {
+    /** @type {import("./users.js").Users} */
+    const { holders } = await request("GET", "api/users");
+    const grants = holders.flatMap((holder) => holder.grants).filter((grant) =>
+      !grant.prefix_hex && (!place.has("keyspace") || grant.keyspace === place.get("keyspace")));
+    if (grants.every((grant) => grant.database)) return grants.map((grant) => grant.database);
+  }
+  return (await request("GET", `api/databases?${place}`)).databases;
+}
+
 /** @param {string} text */
 function addStatement(text) {
   statement.value += (statement.value.trim() ? ";\n" : "") + text;
@@ -196,7 +212,7 @@ export function sqlView() {
     const [names, content] = link.mode !== "database"
       ? [[], [h("strong", {}, "kv"), h("p.small.muted", {}, KV_COLUMNS)]]
       : await Promise.all([
-        request("GET", `api/databases?${place()}`).then((all) => all.databases, () => []),
+        listDatabases(place()).catch(() => []),
         loadSchema(place()).catch((error) => errorNote(errorText(error)))]);
     if (own !== loads) return;
     databases = names;

@@ -1,4 +1,5 @@
 // The view Usage: the size and the requests of each keyspace and user, beside the quotas.
+import { hasOnlyGrants } from "./api.js";
 import { h, patch } from "./dom.js";
 import { NONE, compact, latency, size, whole } from "./format.js";
 import { badge, card, command, empty, errorNote, meter, resource, table } from "./widgets.js";
@@ -48,7 +49,7 @@ function cardsOf({ keyspaces, silent_stores: silent }) {
     card("Keyspaces", "requests of the last ten seconds", h("div.stack", {},
       table(["Keyspace", ">Size", ">Keys", "Quota", ...RATE_TITLES], keyspaces.map((one) =>
         [one.name, one.name, size(one.bytes), whole(one.keys), quotaOf(one), ...rateCells(one)])),
-      command("flotilla quota set KEYSPACE --size 50GiB --requests 20000/s"))),
+      !hasOnlyGrants() && command("flotilla quota set KEYSPACE --size 50GiB --requests 20000/s"))),
     card("Users", null, table(["User", "Keyspace", ...RATE_TITLES],
       users.map(({ keyspace, user }) =>
         [`${keyspace}/${user.name}`, user.name, keyspace, ...rateCells(user)]),

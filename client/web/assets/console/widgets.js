@@ -34,6 +34,10 @@ export function card(title, aside, ...content) {
 /** @param {string} text */
 export const empty = (text) => h("p.empty", {}, text);
 
+/** @param {string} value */
+export const valueOf = (value) =>
+  (value ? h("code", {}, value) : h("span.muted", {}, "(empty)"));
+
 /** @param {string} tone ok, warn, bad, info or "". @param {Child} text */
 export const badge = (tone, text) => h(`span.badge.${tone}`, {}, text);
 

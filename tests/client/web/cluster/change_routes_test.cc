@@ -104,10 +104,10 @@ TEST(ClusterRoutesTest, EachRouteNeedsItsRole) {
         }
       },
       {.login = true});
-  EXPECT_EQ(routes.size(), 24u);
+  EXPECT_EQ(routes.size(), 25u);
   for (const Route& route : routes) {
     EXPECT_EQ(server.Send(route.method, route.path).status, 401) << route.path;
-    if (route.method == "GET" && route.path != "/api/audit") continue;
+    if (route.method == "GET" && route.path != "/api/audit" && route.path != "/api/users") continue;
     EXPECT_EQ(server.Send(route.method, route.path, "", server.As(Role::kWrite)).status, 403)
         << route.path;
   }
