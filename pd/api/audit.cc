@@ -5,7 +5,10 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/ascii.h"
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "common/base/bytes.h"
 #include "common/base/log.h"
 #include "pd/meta/member.h"
@@ -63,6 +66,30 @@ std::string AuditText(const audit::v1::Entry& entry) {
     absl::StrAppend(&text, " ", or_nothing(change.after()));
   }
   return text;
+}
+
+std::string AuditTextOf(const steering::v1::PlacementRule& rule) {
+  using Constraint = steering::v1::LabelConstraint;
+  std::string text = absl::StrCat(
+      rule.count(), " ", absl::AsciiStrToLower(steering::v1::PlacementRule::Role_Name(rule.role())),
+      rule.count() == 1 ? "" : "s");
+  const char* word = " on ";
+  for (const Constraint& one : rule.constraints()) {
+    absl::StrAppend(&text, std::exchange(word, " and "),
+                    one.op() == Constraint::NOT_EXISTS ? "!" : "", one.key());
+    if (one.op() != Constraint::IN && one.op() != Constraint::NOT_IN) continue;
+    absl::StrAppend(&text,
+                    one.op() == Constraint::IN ? "=" : "!=", absl::StrJoin(one.values(), ","));
+  }
+  const auto add = [&text](const char* words, const std::string& value) {
+    if (!value.empty()) absl::StrAppend(&text, ", ", words, " ", value);
+  };
+  add("spread over", absl::StrJoin(rule.location_labels(), ", "));
+  add("never two in a", rule.isolation_level());
+  add("from the key", absl::BytesToHexString(rule.start_key()));
+  add("up to the key", absl::BytesToHexString(rule.end_key()));
+  if (rule.index() != 0) add("with index", absl::StrCat(rule.index()));
+  return rule.override() ? text + ", overriding" : text;
 }
 
 void ProposeAudited(MetaStore* store, Term term, meta::v1::Command command,

@@ -17,6 +17,7 @@
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 #include "flotilla/audit.pb.h"
+#include "flotilla/steering.pb.h"
 #include "pd/api/request_guard.h"
 #include "pd/meta/meta_store.h"
 
@@ -40,6 +41,9 @@ class AuditNote {
 
 // "admin at 10.0.0.5:4711: change store 4: weight was 1, is 2".
 std::string AuditText(const audit::v1::Entry& entry);
+
+// As `flotilla placement rule` words it: "3 voters on disk=ssd, spread over zone".
+std::string AuditTextOf(const steering::v1::PlacementRule& rule);
 
 // Proposes the command. Its entry for the audit log, if it holds a change, also goes to the log
 // file.

@@ -197,8 +197,8 @@ audit::v1::Entry DescribeRule(const Request& request, const Named& named, const 
       std::find_if(set.begin(), set.end(), [&](const auto& rule) { return HasName(rule, named); });
   return AuditNote(request.header(), after == nullptr ? "delete" : "set",
                    absl::StrCat("placement rule ", named.group(), "/", named.id()))
-      .Add("rule", before == set.end() ? "" : before->ShortDebugString(),
-           after == nullptr ? "" : after->ShortDebugString())
+      .Add("rule", before == set.end() ? "" : AuditTextOf(*before),
+           after == nullptr ? "" : AuditTextOf(*after))
       .Take();
 }
 
@@ -232,7 +232,7 @@ std::string BundleText(const RuleGroup& group, const RuleList& rules) {
     text = absl::StrCat("index: ", group.index, " override: ", group.overrides ? "true" : "false");
   }
   for (const PlacementRule& rule : rules)
-    absl::StrAppend(&text, " {", rule.ShortDebugString(), "}");
+    absl::StrAppend(&text, " {", rule.id(), ": ", AuditTextOf(rule), "}");
   return text;
 }
 

@@ -233,6 +233,11 @@ class CredentialsTest(unittest.TestCase):
         harness.await_that("it expires", lambda: "has expired" in ask(web, short, "GET", "/api/session")[1])
         self.assertEqual(ask(web, long, "GET", "/api/session")[0], 200)
 
+    def test_the_audit_log_has_rules_in_words(self) -> None:
+        cluster = self.enterContext(Teams())
+        cluster.cli("placement", "rule", "set", "shop", "--for", "orders", "--count", 1, "--spread-over", "zone")
+        cluster.audited("1 voter, spread over zone, from the key 72")
+
 
 if __name__ == "__main__":
     harness.main()
