@@ -62,11 +62,15 @@ constexpr std::string_view kUserMethods[] = {
     "pdpb.PD/UpdateServiceGCSafePoint",
 };
 
+// client-go opens this stream at its start, and works without it. A user must not take TiDB's
+// tokens, but the refusal says nothing about the user, so it is not audited.
+constexpr std::string_view kOpenedUnasked = "resource_manager.ResourceManager/AcquireTokenBuckets";
+
 bool AdmitsAsUser(const Method& method, const Caller& caller) {
   const bool is_for_every_role = method.callers.Meets(tls::Role::kClient) &&
                                  method.callers.Meets(tls::Role::kStore) &&
                                  method.callers.Meets(tls::Role::kPd);
-  return caller.rights.has_value() &&
+  return caller.rights.has_value() && method.name != kOpenedUnasked &&
          (method.admits_users || (is_for_every_role && caller.role != Role::kNone));
 }
 
@@ -96,6 +100,10 @@ absl::Status Caller::CheckCall(const Method& method) const {
     absl::Status status = tls::CheckRoles(credentials.names, roles(), method.callers, method.name);
     if (!status.ok()) return noted(std::move(status));
     if (!rights.has_value()) return status;
+  }
+  if (method.name == kOpenedUnasked) {
+    return only_logs ? absl::OkStatus()
+                     : errors::kPermissionDenied.Status("users may not call ", method.name);
   }
   return Refuse(absl::StrCat("may not call ", method.name, ", which no grant allows"));
 }

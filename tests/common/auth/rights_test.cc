@@ -122,5 +122,13 @@ TEST_F(CallerTest, ARevokedCertificateLosesEveryRole) {
   }
 }
 
+TEST_F(CallerTest, WhatClientGoOpensUnaskedIsRefusedWithoutBlame) {
+  SetMode("LOG");
+  const std::string method = "resource_manager.ResourceManager/AcquireTokenBuckets";
+  EXPECT_FALSE(Call(users_.Named({"ada"}), method).ok());
+  EXPECT_TRUE(Call(users_.Named({"flotilla-client"}), method).ok());
+  EXPECT_TRUE(users_.directory.TakeRefusals().empty());
+}
+
 }  // namespace
 }  // namespace flotilla::auth
