@@ -3,7 +3,6 @@
 #include "absl/cleanup/cleanup.h"
 #include "client/sdk/txn/committer.h"
 #include "client/sdk/txn/release.h"
-#include "common/backup/fence.h"
 
 namespace flotilla::backup {
 namespace {
@@ -49,9 +48,6 @@ StatusTask ChangeWriter::DeleteRange(const Event& event) {
   CO_RETURN_IF_ERROR(
       co_await runtime_.Offload([&] { return changes_->Drop(0, ranges[0], event.timestamp()); }));
   const client::RangeSource source = keys_.client().source();
-  // A table that TiDB has dropped has no readers, and it may be huge.
-  if (source.transactions != nullptr && IsOfTidbTables(ranges[0]))
-    co_return co_await Erase(ranges[0]);
   CO_ASSIGN_OR_RETURN(const uint64_t now,
                       co_await runtime_.Await<absl::StatusOr<uint64_t>>(
                           [&](auto done) { source.core->locator().pd().GetTimestamps(1, done); }));

@@ -33,7 +33,8 @@ class ChangeWriter {
   size_t bytes() const { return bytes_; }
   // Moves the changes out of memory.
   StatusTask Spill();
-  // Adds a deletion for each key that the target has in the event's range.
+  // Adds a deletion for each key that the target has in the event's range. To erase the range at
+  // once would be faster, but a promotion might then come before the rows that replace it.
   StatusTask DeleteRange(const feed::v1::Event& event);
   StatusTask Flush();
   // Deletes the keys at once, with their old versions, and not in a transaction.
