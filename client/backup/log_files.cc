@@ -48,6 +48,15 @@ absl::Status LoadSegment(const Archive& archive, const SegmentName& name, v1::Se
   return Unpack(archive, name, bytes, header, body);
 }
 
+// Loads the header of the first segment from `index` on that is not damaged.
+absl::Status LoadNextIntact(const Archive& archive, const Log& log, size_t index,
+                            v1::SegmentHeader& header) {
+  while (true) {
+    absl::Status status = LoadSegment(archive, log.segments[index], header, nullptr);
+    if (!absl::IsDataLoss(status) || ++index == log.segments.size()) return status;
+  }
+}
+
 // The first of the segments before `end` that are fetched together. Those from before the backup
 // are rarely needed, so they go alone.
 size_t StartOfBatch(const Log& log, size_t end, uint64_t backup_timestamp) {
@@ -110,7 +119,8 @@ absl::StatusOr<Segment> ReadSegment(const Archive& archive, const SegmentName& n
   return segment;
 }
 
-absl::StatusOr<std::vector<Log>> ListLogs(const Archive& archive) {
+absl::StatusOr<std::vector<Log>> ListLogs(const Archive& archive,
+                                          std::vector<UnreadableLog>* unreadable) {
   ASSIGN_OR_RETURN(std::vector<std::string> folders, archive.location().Folders());
   std::ranges::sort(folders);
   std::vector<Log> logs;
@@ -127,13 +137,18 @@ absl::StatusOr<std::vector<Log>> ListLogs(const Archive& archive) {
       }
     }
     if (log.segments.empty()) continue;
-    for (;; log.segments.pop_back()) {
+    const SegmentName last = log.segments.back();
+    for (; !log.segments.empty(); log.segments.pop_back()) {
       const absl::Status status = LoadSegment(archive, log.segments.back(), log.last, nullptr);
       if (status.ok()) break;
-      if (!absl::IsDataLoss(status) || log.segments.size() == 1) return status;
+      if (!absl::IsDataLoss(status)) return status;
       log.damage = status;
     }
-    logs.push_back(std::move(log));
+    if (!log.segments.empty()) {
+      logs.push_back(std::move(log));
+    } else if (unreadable != nullptr) {
+      unreadable->push_back({last, log.damage});
+    }
   }
   return logs;
 }
@@ -143,7 +158,7 @@ absl::StatusOr<uint64_t> UnbrokenSince(const Archive& archive, const Log& log) {
   while (first > 0 && log.segments[first - 1].number + 1 == log.segments[first].number) --first;
   if (log.segments[first].number == 0) return 0;
   v1::SegmentHeader header;
-  RETURN_IF_ERROR(LoadSegment(archive, log.segments[first], header, nullptr));
+  RETURN_IF_ERROR(LoadNextIntact(archive, log, first, header));
   return header.newest();
 }
 
@@ -199,8 +214,9 @@ absl::Status PruneLog(const Archive& archive, const Log& log, uint64_t oldest) {
   size_t kept = 0;
   for (size_t needed = log.segments.size(); kept + 1 < needed;) {
     const size_t middle = (kept + needed) / 2;
+    // A damaged segment has no newer change than the next intact one.
     v1::SegmentHeader header;
-    RETURN_IF_ERROR(LoadSegment(archive, log.segments[middle], header, nullptr));
+    RETURN_IF_ERROR(LoadNextIntact(archive, log, middle, header));
     (header.newest() > oldest ? needed : kept) = middle;
   }
   for (size_t i = 0; i < kept; ++i) {

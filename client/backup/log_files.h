@@ -38,8 +38,16 @@ struct Log {
   absl::Status damage;
 };
 
-// The oldest first. It needs no key.
-absl::StatusOr<std::vector<Log>> ListLogs(const Archive& archive);
+// All its segments are damaged, so its cluster and its keys are unknown.
+struct UnreadableLog {
+  SegmentName last;
+  absl::Status damage;
+};
+
+// The oldest first. It needs no key. Logs without an intact segment go to `unreadable`, if that is
+// not null.
+absl::StatusOr<std::vector<Log>> ListLogs(const Archive& archive,
+                                          std::vector<UnreadableLog>* unreadable = nullptr);
 std::string NewLogName(int64_t wall_ms, uint64_t random);
 
 // AlreadyExists: another process has written the segment of that number.

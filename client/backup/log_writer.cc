@@ -85,8 +85,8 @@ class LogWriter {
   }
 
   // The newest log of these keys, if there is one. It blocks.
-  absl::StatusOr<std::optional<Log>> FindOwnLog() const {
-    absl::StatusOr<std::vector<Log>> logs = ListLogs(archive_);
+  absl::StatusOr<std::optional<Log>> FindOwnLog(std::vector<UnreadableLog>& unreadable) const {
+    absl::StatusOr<std::vector<Log>> logs = ListLogs(archive_, &unreadable);
     if (absl::IsNotFound(logs.status())) return std::nullopt;
     RETURN_IF_ERROR(logs.status());
     for (auto log = logs->rbegin(); log != logs->rend(); ++log) {
@@ -102,8 +102,12 @@ class LogWriter {
 
   // Returns false if there is no log to continue.
   TaskOr<bool> Continue() {
+    std::vector<UnreadableLog> unreadable;
     CO_ASSIGN_OR_RETURN(const auto last,
-                        co_await runtime_.Offload([this] { return FindOwnLog(); }));
+                        co_await runtime_.Offload([&] { return FindOwnLog(unreadable); }));
+    for (const UnreadableLog& log : unreadable) {
+      runtime_.Notify(fmt::format("{}; that log is not continued", FromAbsl(log.damage.message())));
+    }
     if (!last.has_value()) co_return false;
     if (!last->damage.ok() || last->last.key_id() != archive_.key_id()) {
       runtime_.Notify(fmt::format(

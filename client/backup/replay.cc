@@ -9,7 +9,6 @@
 #include <utility>
 
 #include "client/backup/changed_keys.h"
-#include "client/backup/choice.h"
 #include "client/backup/cluster_feed.h"
 #include "client/toolkit/time_text.h"
 #include "common/base/bytes.h"
@@ -23,10 +22,6 @@ namespace {
 
 using feed::v1::Event;
 using toolkit::TimestampText;
-
-bool CanBeContinued(const Listed& backup, const v1::SegmentHeader& log) {
-  return backup.is_complete && backup.summary.ok() && CanContinue(log, *backup.summary);
-}
 
 // The parts of `base`, which may be null. A restore takes plain keys for those of API V1 if a part
 // with rows overlaps the keys of keyspaces, so the empty parts are cut at those.
@@ -283,116 +278,19 @@ class Replayer {
   std::map<std::string, Replayed> sets_;
 };
 
-absl::Status NotReached(const Archive& archive, const std::vector<Log>& logs, uint64_t timestamp) {
-  ASSIGN_OR_RETURN(const std::vector<Listed> backups, archive.List());
-  std::vector<std::string> spans;
-  for (const Log& log : logs) {
-    ASSIGN_OR_RETURN(const Reach reach, ReachOf(archive, log, backups));
-    if (!reach.has_value()) continue;
-    spans.push_back(
-        fmt::format("from {} to {}", TimestampText(reach->first), LastTimeText(reach->second)));
-  }
-  if (spans.empty()) {
-    return absl::NotFoundError(fmt::format(
-        "{} has no continuous log that reaches past a backup; `flotilla backup log` keeps one",
-        archive.name()));
-  }
-  return absl::OutOfRangeError(
-      fmt::format("no log of these keys {}; {} has logs {}",
-                  timestamp == kLatest ? "has a backup" : "reaches " + TimestampText(timestamp),
-                  archive.name(), fmt::join(spans, ", and ")));
-}
-
-// A log that can be restored up to `until`.
-struct Candidate {
-  const Log* log;
-  uint64_t until;
-  // As in Scope.
-  std::optional<std::string> only;
-  Manifest base;
-};
-
-std::optional<std::string> OnlyOf(const v1::SegmentBody& body) {
-  return body.has_only() ? std::optional(body.only()) : std::nullopt;
-}
-
-// The logs of the cluster that the options mean.
-absl::StatusOr<std::vector<Log>> LogsFor(const Archive& archive, const RestoreOptions& options) {
-  ASSIGN_OR_RETURN(std::vector<Log> logs, ListLogs(archive));
-  if (options.cluster_id.has_value()) {
-    std::erase_if(logs,
-                  [&](const Log& log) { return log.last.cluster_id() != options.cluster_id; });
-    return logs;
-  }
-  ASSIGN_OR_RETURN(const std::vector<Listed> backups, archive.List());
-  RETURN_IF_ERROR(CheckOneCluster(archive, backups));
-  return logs;
-}
-
-// DataLoss: a log is intact up to a timestamp from `first` to `last`, and damaged beyond it.
-absl::Status CheckEnds(const std::vector<Log>& logs, uint64_t first, uint64_t last) {
-  for (const Log& log : logs) {
-    const uint64_t end = log.last.resolved();
-    if (log.damage.ok() || end < first || end > last) continue;
-    return absl::DataLossError(fmt::format("{}; the last time before that is --at {}",
-                                           FromAbsl(log.damage.message()), end));
-  }
-  return absl::OkStatus();
-}
-
-absl::StatusOr<Candidate> ChooseLog(const Archive& archive, const std::vector<Log>& logs,
-                                    uint64_t timestamp, const std::optional<std::string>& keyspace,
-                                    const std::string& before) {
-  std::vector<Candidate> all;
-  // The logs of an earlier key matter only if the newer ones do not suffice.
-  const auto is_superseded = [&](uint64_t until) {
-    return std::ranges::any_of(all, [&](const Candidate& one) {
-      return one.until >= until && (keyspace.has_value() || !one.only.has_value());
-    });
-  };
-  for (auto newest = logs.rbegin(); newest != logs.rend(); ++newest) {
-    const Log& log = *newest;
-    const uint64_t until = timestamp == kLatest ? log.last.resolved() : timestamp;
-    if (log.last.start() >= until || log.last.resolved() < until) continue;
-    if (!archive.CanRead(log.last.key_id()) && is_superseded(until)) continue;
-    ASSIGN_OR_RETURN(const Segment last, ReadSegment(archive, log.segments.back()));
-    const auto only = OnlyOf(last.body);
-    if (only.has_value() && keyspace.value_or(*only) != *only) continue;
-    absl::StatusOr<Manifest> base =
-        FindBase(archive, log.last, only ? only : keyspace, until, before);
-    if (absl::IsNotFound(base.status())) continue;
-    RETURN_IF_ERROR(base.status());
-    all.insert(all.begin(), {&log, until, only, *std::move(base)});
-  }
-  if (all.empty()) {
-    RETURN_IF_ERROR(CheckEnds(logs, 0, timestamp == kLatest ? UINT64_MAX : timestamp - 1));
-    return NotReached(archive, logs, timestamp);
-  }
-  const auto is_partial = [](const Candidate& one) { return one.only.has_value(); };
-  if (!keyspace.has_value() && !std::ranges::all_of(all, is_partial))
-    std::erase_if(all, is_partial);
-  const auto best = std::ranges::max_element(all, {}, &Candidate::until);
-  if (timestamp == kLatest) RETURN_IF_ERROR(CheckEnds(logs, best->until, UINT64_MAX));
-  for (const Candidate& other : all) {
-    if (keyspace.has_value() || other.only == best->only) continue;
-    return absl::FailedPreconditionError(
-        fmt::format("both {} and {} reach that time; choose one with --keyspace",
-                    best->log->last.log(), other.log->last.log()));
-  }
-  return std::move(*best);
-}
-
 // `before` is as for FindBase, and `segments` may be null.
 TaskOr<Original> ReplayFrom(Runtime& runtime, const Archive& archive, uint64_t timestamp,
                             RestoreOptions options, std::string before,
                             std::atomic<uint64_t>* segments) {
-  CO_ASSIGN_OR_RETURN(const std::vector<Log> logs,
-                      co_await runtime.Offload([&] { return LogsFor(archive, options); }));
-  CO_ASSIGN_OR_RETURN(Candidate chosen, co_await runtime.Offload([&] {
-    return ChooseLog(archive, logs, timestamp, options.keyspace, before);
+  std::vector<UnreadableLog> unreadable;
+  CO_ASSIGN_OR_RETURN(ChosenLog chosen, co_await runtime.Offload([&] {
+    return ChooseLog(archive, timestamp, options, before, unreadable);
   }));
+  for (const UnreadableLog& log : unreadable) {
+    runtime.Notify(fmt::format("{}; that log is not used", FromAbsl(log.damage.message())));
+  }
   timestamp = chosen.until;
-  options.cluster_id = chosen.log->last.cluster_id();
+  options.cluster_id = chosen.log.last.cluster_id();
   if (chosen.only.has_value()) options.keyspace = chosen.only;
   CO_ASSIGN_OR_RETURN(std::unique_ptr<ChangedKeys> keys, ChangedKeys::Open());
   const uint64_t from = chosen.base.summary.timestamp();
@@ -402,12 +300,12 @@ TaskOr<Original> ReplayFrom(Runtime& runtime, const Archive& archive, uint64_t t
     if (segments != nullptr) ++*segments;
     return replayer->Add(segment);
   };
-  CO_RETURN_IF_ERROR(co_await VisitSegments(runtime, archive, *chosen.log, from, timestamp, add));
+  CO_RETURN_IF_ERROR(co_await VisitSegments(runtime, archive, chosen.log, from, timestamp, add));
   CO_ASSIGN_OR_RETURN(Manifest manifest,
                       co_await runtime.Offload([&] { return replayer->Plan(); }));
   if (const auto& remarks = manifest.contents.left_out(); manifest.contents.sets().empty()) {
     co_return absl::NotFoundError(fmt::format(
-        "{} has no such keys as of {}{}{}", chosen.log->last.log(), TimestampText(timestamp),
+        "{} has no such keys as of {}{}{}", chosen.log.last.log(), TimestampText(timestamp),
         remarks.empty() ? "" : ": ", fmt::join(remarks, "; ")));
   }
   if (chosen.only.has_value()) manifest.contents.set_only(*chosen.only);
@@ -423,53 +321,6 @@ TaskOr<Original> ReplayFrom(Runtime& runtime, const Archive& archive, uint64_t t
 }
 
 }  // namespace
-
-bool CanContinue(const v1::SegmentHeader& log, const v1::Summary& backup) {
-  return backup.finished() != 0 && backup.cluster_id() == log.cluster_id() &&
-         backup.key_id() == log.key_id() && backup.timestamp() >= log.start();
-}
-
-absl::StatusOr<Manifest> FindBase(const Archive& archive, const v1::SegmentHeader& log,
-                                  const std::optional<std::string>& keyspace, uint64_t until,
-                                  const std::string& before) {
-  ASSIGN_OR_RETURN(const std::vector<Listed> backups, archive.List());
-  for (auto backup = backups.rbegin(); backup != backups.rend(); ++backup) {
-    if (!CanBeContinued(*backup, log) || backup->summary->finished() > until) continue;
-    if (!before.empty() && backup->id >= before) continue;
-    ASSIGN_OR_RETURN(Manifest manifest, archive.Read(backup->id));
-    if (Covers(manifest.contents, keyspace)) return manifest;
-  }
-  return absl::NotFoundError("the log has no backup");
-}
-
-absl::StatusOr<Reach> ReachOf(const Archive& archive, const Log& log,
-                              const std::vector<Listed>& backups) {
-  ASSIGN_OR_RETURN(const uint64_t unbroken_since, UnbrokenSince(archive, log));
-  std::optional<Segment> last;
-  if (archive.CanRead(log.last.key_id())) {
-    ASSIGN_OR_RETURN(last, ReadSegment(archive, log.segments.back()));
-  }
-  for (const Listed& backup : backups) {
-    if (!CanBeContinued(backup, log.last) || backup.summary->timestamp() < unbroken_since ||
-        backup.summary->finished() > log.last.resolved()) {
-      continue;
-    }
-    if (last.has_value()) {
-      ASSIGN_OR_RETURN(const Manifest manifest, archive.Read(backup.id));
-      if (!Covers(manifest.contents, OnlyOf(last->body))) continue;
-      const absl::Status files = archive.CheckFiles(manifest);
-      if (absl::IsDataLoss(files)) continue;
-      RETURN_IF_ERROR(files);
-    }
-    return std::pair(backup.summary->finished(), log.last.resolved());
-  }
-  return std::nullopt;
-}
-
-std::string LastTimeText(uint64_t timestamp) {
-  return TimestampText(
-      std::max<uint64_t>(client::TimestampAt(client::UnixTimeOf(timestamp + 1)), 1) - 1);
-}
 
 TaskOr<Original> Replay(Runtime& runtime, const Archive& archive, uint64_t timestamp,
                         const RestoreOptions& options, std::atomic<uint64_t>& segments) {

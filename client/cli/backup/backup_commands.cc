@@ -84,6 +84,15 @@ Result Describe(const Manifest& manifest) {
   return result;
 }
 
+void AddUnreadable(const std::vector<backup::UnreadableLog>& logs, Result& result) {
+  for (const backup::UnreadableLog& log : logs) {
+    result.complaint = std::string(log.damage.message());
+    result.code = ExitCode::kMismatch;
+    result.json["unreadable_logs"].push_back({{"name", log.last.log}, {"error", result.complaint}});
+    result.text += fmt::format("{} has no intact segment\n", log.last.log);
+  }
+}
+
 class CreateBackupCommand final : public ArchiveCommand {
   void DeclareMore(CLI::App& app) override {
     auto* incremental =
@@ -160,7 +169,8 @@ class ListBackupsCommand final : public ArchiveCommand {
 
   static absl::Status AddLogs(const Archive& archive, const std::vector<backup::Listed>& backups,
                               bool names_clusters, Result& result) {
-    const absl::StatusOr<std::vector<backup::Log>> logs = backup::ListLogs(archive);
+    std::vector<backup::UnreadableLog> unreadable;
+    const absl::StatusOr<std::vector<backup::Log>> logs = backup::ListLogs(archive, &unreadable);
     if (absl::IsUnavailable(logs.status())) return logs.status();
     const auto complain = [&result](const absl::Status& status) {
       if (status.ok()) return;
@@ -190,6 +200,7 @@ class ListBackupsCommand final : public ArchiveCommand {
       }
       result.json["logs"].push_back(std::move(json));
     }
+    AddUnreadable(unreadable, result);
     return absl::OkStatus();
   }
 };
@@ -223,7 +234,9 @@ class VerifyBackupCommand final : public ArchiveCommand {
     Result result{
         SummaryJson(manifest.summary),
         fmt::format("backup {} is intact: {}\n", manifest.summary.id(), Counted(rows, "key"))};
-    ASSIGN_OR_RETURN(const std::vector<backup::Log> logs, backup::ListLogs(archive));
+    std::vector<backup::UnreadableLog> unreadable;
+    ASSIGN_OR_RETURN(const std::vector<backup::Log> logs, backup::ListLogs(archive, &unreadable));
+    AddUnreadable(unreadable, result);
     for (const backup::Log& log : logs) {
       if (!backup::CanContinue(log.last, manifest.summary)) continue;
       RETURN_IF_ERROR(log.damage);

@@ -7,6 +7,7 @@
 #include <optional>
 #include <string>
 
+#include "client/backup/log_writer.h"
 #include "client/toolkit/time_text.h"
 #include "tests/client/backup/log_fixture.h"
 
@@ -133,6 +134,36 @@ TEST_F(LogTest, RawKeysThatNeitherTheLogNorTheBackupHasAreNamed) {
   WriteSample();
   EXPECT_THAT(Plan(30).value().manifest.contents.left_out(),
               ElementsAre(HasSubstr("has none of them: shop")));
+}
+
+TEST_F(LogTest, TheDamageOfAnotherKeyspacesLogBlocksNothing) {
+  WriteSample();
+  is_partial_ = true;
+  set_.set_keyspace("other");
+  schedule_ = ScheduleOfLog({"other"});
+  BeginLog(40);
+  Backup(42, 43, {});
+  for (const uint64_t resolved : {50, 60, 70}) Append(resolved);
+  for (const size_t segment : {4, 5, 3}) {
+    files_[SegmentPaths()[segment]] = "rotten";
+    EXPECT_EQ(PruneLogs(*archive_), absl::OkStatus());
+    options_.keyspace.reset();
+    EXPECT_EQ(At(kLatest), "a=secret b=1 c=2 ");
+    options_.keyspace = "other";
+    EXPECT_THAT(At(kLatest), HasSubstr("DATA_LOSS")) << segment;
+  }
+}
+
+TEST_F(LogTest, AnOlderLogDoesNotStandInForItsUnreadableSuccessor) {
+  WriteSample();
+  schedule_ = ScheduleOfLog({});
+  BeginLog(40);
+  Backup(42, 43, {});
+  Append(50);
+  files_[SegmentPaths().back()] = "rotten";
+  EXPECT_THAT(At(kLatest), HasSubstr("the last time before that is --at 30"));
+  EXPECT_THAT(At(45), HasSubstr("DATA_LOSS"));
+  EXPECT_EQ(At(30), "a=secret b=1 c=2 ");
 }
 
 }  // namespace

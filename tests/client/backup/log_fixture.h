@@ -108,6 +108,7 @@ class LogTest : public ::testing::Test {
     manifest.summary.set_key_id(archive_->key_id());
     manifest.summary.set_timestamp(timestamp);
     manifest.summary.set_finished(finished);
+    manifest.summary.set_schedule(schedule_);
     manifest.contents.set_last_keyspace_number(1);
     if (is_partial_) manifest.contents.set_only(set_.keyspace());
     v1::KeySet& set = *manifest.contents.add_sets() = set_;
@@ -177,6 +178,7 @@ class LogTest : public ::testing::Test {
   std::unique_ptr<Archive> archive_;
   v1::KeySet set_;
   bool is_partial_ = false;
+  std::string schedule_;
   v1::SegmentHeader next_;
   uint64_t logs_ = 0;
   RestoreOptions options_;
