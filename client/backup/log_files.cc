@@ -70,6 +70,24 @@ size_t StartOfBatch(const Log& log, size_t end, uint64_t backup_timestamp) {
   return start;
 }
 
+v1::Gap GapOf(uint64_t first, uint64_t last) {
+  v1::Gap gap;
+  gap.set_first(first);
+  gap.set_last(last);
+  return gap;
+}
+
+// Sorts the gaps, and joins those that touch.
+std::vector<v1::Gap> JoinGaps(std::vector<v1::Gap> gaps) {
+  std::ranges::sort(gaps, {}, &v1::Gap::first);
+  std::vector<v1::Gap> joined;
+  for (const v1::Gap& gap : gaps) {
+    if (joined.empty() || joined.back().last() + 1 < gap.first()) joined.push_back(gap);
+    joined.back().set_last(std::max(joined.back().last(), gap.last()));
+  }
+  return joined;
+}
+
 }  // namespace
 
 std::string NewLogName(int64_t wall_ms, uint64_t random) {
@@ -206,6 +224,50 @@ StatusTask VisitSegments(Runtime& runtime, const Archive& archive, const Log& lo
     }
   }
   co_return missing();
+}
+
+void RecordGap(const feed::v1::Event& event, v1::SegmentHeader& header) {
+  if (event.until() <= event.timestamp()) return;
+  *header.add_gaps() = GapOf(event.timestamp(), event.until() - 1);
+  const std::vector<v1::Gap> joined = JoinGaps({header.gaps().begin(), header.gaps().end()});
+  header.mutable_gaps()->Assign(joined.begin(), joined.end());
+}
+
+void AdvanceHeader(v1::SegmentHeader& header) {
+  if (!header.gaps().empty()) header.set_previous_with_gaps(header.number());
+  if (header.gaps_since() == 0) header.set_gaps_since(header.newest());
+  header.clear_gaps();
+  header.set_number(header.number() + 1);
+  header.set_after(header.resolved());
+}
+
+absl::StatusOr<Gaps> ListGaps(const Archive& archive, const Log& log) {
+  // They are fetched one after the other.
+  constexpr int kMaxSegmentsWithGaps = 100;
+  Gaps gaps;
+  v1::SegmentHeader header = log.last;
+  gaps.unknown_until = header.gaps_since() == 0 ? header.resolved() : header.gaps_since();
+  for (int count = 1;; ++count) {
+    gaps.erased.insert(gaps.erased.end(), header.gaps().begin(), header.gaps().end());
+    const uint64_t number = header.previous_with_gaps();
+    if (!header.has_previous_with_gaps() || number < log.segments.front().number) break;
+    if (count == kMaxSegmentsWithGaps) {
+      gaps.unknown_until = header.after();
+      break;
+    }
+    // No backup can be continued across a missing segment, so the gaps before it do not matter.
+    const auto previous = std::ranges::lower_bound(log.segments, number, {}, &SegmentName::number);
+    if (previous == log.segments.end() || previous->number != number) break;
+    RETURN_IF_ERROR(LoadSegment(archive, *previous, header, nullptr));
+  }
+  gaps.erased = JoinGaps(std::move(gaps.erased));
+  for (size_t i = 1; i < log.segments.size(); ++i) {
+    if (log.segments[i - 1].number + 1 == log.segments[i].number) continue;
+    RETURN_IF_ERROR(LoadSegment(archive, log.segments[i - 1], header, nullptr));
+    const uint64_t first = header.resolved() + 1;
+    gaps.missing.push_back(GapOf(first, std::max(first, log.segments[i].after)));
+  }
+  return gaps;
 }
 
 absl::Status PruneLog(const Archive& archive, const Log& log, uint64_t oldest) {

@@ -64,6 +64,23 @@ StatusTask VisitSegments(Runtime& runtime, const Archive& archive, const Log& lo
                          uint64_t backup_timestamp, uint64_t until,
                          const std::function<absl::Status(Segment&)>& visit);
 
+// Adds the times of an event of the kind GAP to the header of its segment.
+void RecordGap(const feed::v1::Event& event, v1::SegmentHeader& header);
+// Turns the header of a segment into the beginning of the next one's.
+void AdvanceHeader(v1::SegmentHeader& header);
+
+struct Gaps {
+  // In these times, a range was erased before the log had read it. They are in order.
+  std::vector<v1::Gap> erased;
+  // The segments with the changes of these times are missing.
+  std::vector<v1::Gap> missing;
+  // Erasures up to this timestamp are not listed, because an older release has written the log, or
+  // because they are too many.
+  uint64_t unknown_until = 0;
+};
+// It needs no key.
+absl::StatusOr<Gaps> ListGaps(const Archive& archive, const Log& log);
+
 // Deletes the segments that no backup from the timestamp `oldest` on needs.
 absl::Status PruneLog(const Archive& archive, const Log& log, uint64_t oldest);
 // Deletes the segments that no backup needs. It needs no key.

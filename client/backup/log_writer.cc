@@ -118,7 +118,7 @@ class LogWriter {
       co_return false;
     }
     header_ = last->last;
-    Advance();
+    AdvanceHeader(header_);
     const absl::Status held = co_await SavePosition(header_.after());
     if (held.ok()) co_return true;
     CO_ASSIGN_OR_RETURN(const uint64_t safe_point, co_await cluster_.SafePoint());
@@ -138,16 +138,12 @@ class LogWriter {
     header_.set_start(now);
     header_.set_after(now);
     header_.set_newest(now);
+    header_.set_gaps_since(now);
     co_return absl::OkStatus();
   }
 
   StatusTask SavePosition(uint64_t position) {
     return cluster_.SetBarrier(BarrierOfFeed(header_.log()), position, feed::kPositionTtl);
-  }
-
-  void Advance() {
-    header_.set_number(header_.number() + 1);
-    header_.set_after(header_.resolved());
   }
 
   // The backup may have been deleted meanwhile.
@@ -192,6 +188,7 @@ class LogWriter {
       v1::SegmentBody::Changes& changes = ChangesOf(followed);
       bytes_ += event.ByteSizeLong();
       header_.set_newest(std::max(header_.newest(), std::max(event.timestamp(), event.until())));
+      if (event.kind() == feed::v1::Event::GAP) RecordGap(event, header_);
       *changes.add_events() = std::move(event);
       if (bytes_ >= kSegmentBytes) CO_RETURN_IF_ERROR(co_await Flush());
     }
@@ -232,7 +229,7 @@ class LogWriter {
     // Only now may garbage collection follow. If this fails, the next segment saves it.
     (co_await SavePosition(header_.resolved())).IgnoreError();
     control_.on_written(header_);
-    Advance();
+    AdvanceHeader(header_);
     NoteSets();
     is_flushing_ = false;
     bytes_ = 0;

@@ -167,6 +167,29 @@ class ListBackupsCommand final : public ArchiveCommand {
     return result;
   }
 
+  static void AddGaps(const backup::Gaps& gaps, const backup::Reach& reach, Json& log,
+                      std::string& text) {
+    log["gaps"] = Json::array();
+    const auto add = [&](const backup::v1::Gap& gap, const char* reason) {
+      const std::string from = toolkit::TimestampText(gap.first());
+      const std::string to = toolkit::TimestampText(gap.last());
+      Json json{{"from", from}, {"to", to}, {"reason", reason}};
+      toolkit::AddUint64(json, "from_timestamp", gap.first());
+      toolkit::AddUint64(json, "to_timestamp", gap.last());
+      log["gaps"].push_back(std::move(json));
+      text += fmt::format("  but it has a gap from {} to {}: {}\n", from, to, reason);
+    };
+    for (const backup::v1::Gap& gap : gaps.missing) add(gap, "segments are missing");
+    if (!reach.has_value()) return;
+    for (const backup::v1::Gap& gap : gaps.erased) {
+      if (gap.last() >= reach->first) add(gap, "a range was erased before the log had read it");
+    }
+    if (gaps.unknown_until < reach->first) return;
+    const std::string until = toolkit::TimestampText(gaps.unknown_until);
+    log["gaps_unknown_until"] = until;
+    text += fmt::format("  gaps before {} are not listed\n", until);
+  }
+
   static absl::Status AddLogs(const Archive& archive, const std::vector<backup::Listed>& backups,
                               bool names_clusters, Result& result) {
     std::vector<backup::UnreadableLog> unreadable;
@@ -198,6 +221,9 @@ class ListBackupsCommand final : public ArchiveCommand {
       } else {
         result.text += " has no backup to continue\n";
       }
+      const absl::StatusOr<backup::Gaps> gaps = backup::ListGaps(archive, log);
+      complain(gaps.status());
+      if (gaps.ok()) AddGaps(*gaps, found.value_or(std::nullopt), json, result.text);
       result.json["logs"].push_back(std::move(json));
     }
     AddUnreadable(unreadable, result);

@@ -166,5 +166,26 @@ TEST_F(LogTest, AnOlderLogDoesNotStandInForItsUnreadableSuccessor) {
   EXPECT_EQ(At(30), "a=secret b=1 c=2 ");
 }
 
+TEST_F(LogTest, TheListedGapsAreTheTimesThatARestoreRefuses) {
+  WriteSample();
+  Append(40, {Change(Event::GAP, 31, "b", "c", 35), Change(Event::GAP, 33, "c", "d", 42)});
+  Append(50, {Change(Event::GAP, 41, "c", "d", 42)});
+  Append(60);
+  Append(70, {Change(Event::GAP, 65, "a", "b", 67)});
+  Append(80);
+  const auto list = [this] { return ListGaps(*archive_, ListLogs(*archive_)->at(0)).value(); };
+  const Gaps gaps = list();
+  EXPECT_EQ(gaps.erased.size(), 2u);
+  EXPECT_EQ(gaps.unknown_until, 10u) << "the first segment is like those of release 0.4.0";
+  for (uint64_t time = 3; time <= 80; ++time) {
+    const auto has_it = [time](const v1::Gap& gap) {
+      return gap.first() <= time && time <= gap.last();
+    };
+    EXPECT_NE(Plan(time).ok(), std::ranges::any_of(gaps.erased, has_it)) << time;
+  }
+  files_.erase(SegmentPaths()[4]);
+  EXPECT_EQ(list().missing.at(0).ShortDebugString(), "first: 41 last: 50");
+}
+
 }  // namespace
 }  // namespace flotilla::backup

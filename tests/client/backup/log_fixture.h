@@ -77,6 +77,7 @@ class LogTest : public ::testing::Test {
     uint64_t newest = std::max(next_.newest(), resolved);
     for (const Event& event : events) {
       newest = std::max({newest, event.timestamp(), event.until()});
+      if (event.kind() == Event::GAP) RecordGap(event, segment.header);
       *changes.add_events() = event;
     }
     segment.header.set_newest(newest);
@@ -86,8 +87,7 @@ class LogTest : public ::testing::Test {
     RETURN_IF_ERROR(
         WriteSegment(*archive_, segment.header, EncodeSegment(segment, archive_->cipher())));
     next_ = segment.header;
-    next_.set_number(next_.number() + 1);
-    next_.set_after(next_.resolved());
+    AdvanceHeader(next_);
     return absl::OkStatus();
   }
   void Append(uint64_t resolved, const std::vector<Event>& events = {}) {
