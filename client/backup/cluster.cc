@@ -19,6 +19,9 @@ namespace {
 
 using keyspacepb::KeyspaceMeta;
 
+// Unlike a disabled keyspace, it can never be used again.
+bool IsArchived(const KeyspaceMeta& keyspace) { return keyspace.state() >= keyspacepb::ARCHIVED; }
+
 v1::Contents ContentsOf(const Scope& scope, bool has_keyspaces,
                         const std::vector<KeyspaceMeta>& keyspaces) {
   v1::Contents contents;
@@ -42,12 +45,13 @@ v1::Contents ContentsOf(const Scope& scope, bool has_keyspaces,
         std::max(contents.last_keyspace_number(), KeyspaceNumber(keyspace.id())));
     if (only.has_value() && *only != keyspace.name()) {
       ++unchosen;
-    } else if (keyspace.state() != keyspacepb::ENABLED && !only.has_value()) {
-      contents.add_left_out(fmt::format("keyspace {}, which is not enabled", keyspace.name()));
+    } else if (IsArchived(keyspace) && !only.has_value()) {
+      contents.add_left_out(fmt::format("keyspace {}, which is archived", keyspace.name()));
     } else {
       v1::KeySet set;
       set.set_keyspace(keyspace.name());
       set.set_keyspace_id(keyspace.id());
+      set.set_is_disabled(keyspace.state() == keyspacepb::DISABLED);
       *set.mutable_config() = keyspace.config();
       *contents.add_sets() = set;
       set.set_transactional(true);
@@ -197,6 +201,7 @@ StatusTask Cluster::PrepareKeyspace(const v1::KeySet& set, bool creates) {
     const std::map<std::string, std::string> config(set.config().begin(), set.config().end());
     keyspace = co_await runtime_->Await<absl::StatusOr<KeyspaceMeta>>(
         [&](auto done) { pd().CreateKeyspace(set.keyspace(), config, done); });
+    if (keyspace.ok() && set.is_disabled()) co_return co_await SetDisabled(keyspace->id(), true);
     // The keyspace's other key set may have created it meanwhile.
     if (!absl::IsAlreadyExists(keyspace.status())) co_return keyspace.status();
     keyspace = co_await FindKeyspace(set.keyspace());
@@ -205,13 +210,22 @@ StatusTask Cluster::PrepareKeyspace(const v1::KeySet& set, bool creates) {
   co_return CheckSameOrder(*keyspace, set);
 }
 
+StatusTask Cluster::SetDisabled(uint32_t keyspace_id, bool is_disabled) {
+  keyspacepb::UpdateKeyspaceStateRequest request;
+  request.set_id(keyspace_id);
+  request.set_state(is_disabled ? keyspacepb::DISABLED : keyspacepb::ENABLED);
+  const auto response = co_await CallPd<keyspacepb::UpdateKeyspaceStateResponse>(
+      "keyspacepb.Keyspace/UpdateKeyspaceState", request);
+  co_return response.status();
+}
+
 TaskOr<ClusterKeys> Cluster::OpenByName(const v1::KeySet& set) {
   client::KeyCodec codec = set.transactional() ? client::KeyCodec::TxnV1() : client::KeyCodec::V1();
   if (!set.keyspace().empty()) {
     CO_ASSIGN_OR_RETURN(const KeyspaceMeta keyspace, co_await FindKeyspace(set.keyspace()));
-    if (keyspace.state() != keyspacepb::ENABLED) {
+    if (IsArchived(keyspace)) {
       co_return absl::FailedPreconditionError(
-          fmt::format("the keyspace {} is not enabled", set.keyspace()));
+          fmt::format("the keyspace {} is archived", set.keyspace()));
     }
     CO_ASSIGN_OR_RETURN(codec, client::CodecOf(keyspace));
     if (set.transactional()) codec = client::KeyCodec::TxnV2(codec.keyspace());

@@ -50,9 +50,10 @@ class Cluster {
   TaskOr<bool> HasKeyspaces();
   // The sets of keys that the cluster has now. The only parts are those that can have no keys.
   TaskOr<v1::Contents> ListSets(const Scope& scope);
-  // Creates the set's keyspace with its config, if `creates` and there is none. FailedPrecondition:
-  // the keyspace of that name orders its keys differently.
+  // Creates the set's keyspace with its config and state, if `creates` and there is none.
+  // FailedPrecondition: the keyspace of that name orders its keys differently.
   StatusTask PrepareKeyspace(const v1::KeySet& set, bool creates);
+  StatusTask SetDisabled(uint32_t keyspace_id, bool is_disabled);
   // The keys of that kind in the keyspace that has the set's name now.
   TaskOr<ClusterKeys> OpenByName(const v1::KeySet& set);
   // These two serve no data. The first has the order of the set's keys, for a keyspace that does

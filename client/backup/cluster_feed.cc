@@ -94,9 +94,9 @@ StatusTask ClusterFeed::Refresh() {
   CO_ASSIGN_OR_RETURN(const uint64_t now, co_await cluster_.NewTimestamp());
   CO_ASSIGN_OR_RETURN(const auto listed, co_await ListSetsWithFeeds(cluster_, scope_));
   for (const auto& entry : listed) {
-    if (sets_.contains(entry.first)) continue;
     Followed& followed = sets_[entry.first];
     followed.set = entry.second;
+    if (followed.feed != nullptr) continue;
     const absl::Status opened = co_await followed.Open(cluster_, options_);
     if (!opened.ok()) sets_.erase(entry.first);
     // Its keyspace may have been deleted after the listing.
@@ -104,7 +104,7 @@ StatusTask ClusterFeed::Refresh() {
   }
   std::erase_if(sets_, [&](const auto& entry) {
     if (listed.contains(entry.first)) return false;
-    runtime_.Notify(fmt::format("the {} are deleted or disabled", NameOf(entry.second.set)));
+    runtime_.Notify(fmt::format("the {} are deleted or archived", NameOf(entry.second.set)));
     return true;
   });
   has_listed_ = true;

@@ -120,12 +120,27 @@ class LogWriter {
     header_ = last->last;
     AdvanceHeader(header_);
     const absl::Status held = co_await SavePosition(header_.after());
+    if (held.ok() && last->last.gaps_since() == 0)
+      CO_RETURN_IF_ERROR(co_await BackUpUnlogged(*last));
     if (held.ok()) co_return true;
     CO_ASSIGN_OR_RETURN(const uint64_t safe_point, co_await cluster_.SafePoint());
     if (safe_point <= header_.after()) co_return held;
     runtime_.Notify(fmt::format("garbage collection has passed the end of {}, so a new log begins",
                                 header_.log()));
     co_return false;
+  }
+
+  // Before release 0.5.0, a log did not follow disabled keyspaces. So a keyspace that its last
+  // segment lacks may have older keys, which only a backup can supply.
+  StatusTask BackUpUnlogged(const Log& log) {
+    CO_ASSIGN_OR_RETURN(const Segment last, co_await runtime_.Offload([&] {
+      return ReadSegment(archive_, log.segments.back());
+    }));
+    CO_ASSIGN_OR_RETURN(auto unlogged, co_await ListSetsWithFeeds(cluster_, scope_));
+    for (const auto& changes : last.body.sets()) unlogged.erase(IdOf(changes.set()));
+    if (unlogged.empty()) co_return absl::OkStatus();
+    const absl::StatusOr<Manifest> made = co_await MakeBackup();
+    co_return made.status();
   }
 
   StatusTask Begin() {
@@ -205,7 +220,9 @@ class LogWriter {
 
   void NoteSets() {
     for (const auto& [id, followed] : feeds_->sets()) {
-      ChangesOf(followed).set_resolved(followed.resolved);
+      v1::SegmentBody::Changes& changes = ChangesOf(followed);
+      changes.set_resolved(followed.resolved);
+      changes.mutable_set()->set_is_disabled(followed.set.is_disabled());
     }
   }
 

@@ -176,8 +176,7 @@ class Mirrorer {
     NoteLeft(listed);
     for (auto& [id, set] : sets_) {
       if (listed.contains(id) || !gone_.insert(id).second) continue;
-      // A disabled keyspace misses changes, so its copy is no longer the mirror's.
-      runtime_.Notify(fmt::format("the {} are deleted or disabled", NameOf(set.set())));
+      runtime_.Notify(fmt::format("the {} are deleted or archived", NameOf(set.set())));
       set.Stop();
     }
     std::erase_if(sets_, [this](const auto& entry) {

@@ -98,7 +98,9 @@ class Replayer {
       if (!remark.empty()) manifest.contents.add_left_out(remark);
       if (!is_restored) continue;
       owners[set.keyspace()] = set.keyspace_id();
-      RETURN_IF_ERROR(AddParts(*replayed, *manifest.contents.add_sets() = set));
+      v1::KeySet& restored = *manifest.contents.add_sets() = set;
+      restored.set_is_disabled(WasDisabled(set));
+      RETURN_IF_ERROR(AddParts(*replayed, restored));
       if (LacksRawKeys(set)) unlogged.insert(set.keyspace());
     }
     if (!unlogged.empty()) {
@@ -143,7 +145,7 @@ class Replayer {
     const v1::KeySet* base = nullptr;
     uint64_t resolved = 0;
     // The number of the oldest segment that has the set, and the reach of the newest one that lacks
-    // it although a later one has it. The log does not follow a keyspace while it is disabled.
+    // it although a later one has it. Before release 0.5.0, logs did not follow disabled keyspaces.
     uint64_t segment = 0;
     uint64_t absent_at = 0;
     bool is_interrupted = false;
@@ -154,6 +156,13 @@ class Replayer {
 
   bool IsChosen(const v1::KeySet& set) const {
     return options_.keyspace.value_or(set.keyspace()) == set.keyspace();
+  }
+
+  // The log has the keyspace's latest state with its transactional keys, but may lack the raw ones.
+  bool WasDisabled(v1::KeySet set) const {
+    set.set_transactional(true);
+    const auto logged = sets_.find(IdOf(set));
+    return (logged == sets_.end() ? set : logged->second.set).is_disabled();
   }
 
   bool LacksRawKeys(v1::KeySet set) const {
