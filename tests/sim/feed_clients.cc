@@ -52,6 +52,8 @@ FeedClients::FeedClients(Cluster* cluster, testing::Tallies* tallies)
     mirror_.emplace(cluster, tallies, LibraryOptionsIn(cluster_));
   if (choice.Fork("erasures").Chance(0.7))
     erasures_.emplace(cluster, tallies, LibraryOptionsIn(cluster_));
+  if (choice.Fork("tables").Chance(0.3))
+    tables_.emplace(cluster, tallies, LibraryOptionsIn(cluster_));
   backups_.emplace(cluster, tallies, LibraryOptionsIn(cluster_));
   for (; writers_ < kRawWriters; ++writers_) Write();
 }
@@ -142,6 +144,7 @@ void FeedClients::Look() {
   backups_->Look();
   if (erasures_) erasures_->Look();
   if (mirror_) mirror_->Look();
+  if (tables_) tables_->Look();
 }
 
 void FeedClients::Finish() {
@@ -149,6 +152,7 @@ void FeedClients::Finish() {
   backups_->Finish();
   if (erasures_) erasures_->Finish();
   if (mirror_) mirror_->Finish();
+  if (tables_) tables_->Finish();
 }
 
 std::string FeedClients::WhoIsBusy() const {
@@ -157,8 +161,9 @@ std::string FeedClients::WhoIsBusy() const {
     if (!watchers_[i]->is_busy()) continue;
     return fmt::format("feed {} stays at {}", i, watchers_[i]->resolved());
   }
-  for (const std::string& busy : {backups_->WhoIsBusy(), erasures_ ? erasures_->WhoIsBusy() : "",
-                                  mirror_ ? mirror_->WhoIsBusy() : ""}) {
+  for (const std::string& busy :
+       {backups_->WhoIsBusy(), erasures_ ? erasures_->WhoIsBusy() : "",
+        mirror_ ? mirror_->WhoIsBusy() : "", tables_ ? tables_->WhoIsBusy() : ""}) {
     if (!busy.empty()) return busy;
   }
   for (const store::RegionViewPtr& view : cluster_.Led()) {

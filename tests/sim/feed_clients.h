@@ -15,6 +15,7 @@
 #include "tests/sim/erasure_clients.h"
 #include "tests/sim/mirror_clients.h"
 #include "tests/sim/node/txn_process.h"
+#include "tests/sim/table_clients.h"
 #include "tests/sim/watcher.h"
 
 namespace flotilla::sim {
@@ -62,6 +63,7 @@ class FeedClients {
   // Some runs have none of these.
   std::optional<ErasureClients> erasures_;
   std::optional<MirrorClients> mirror_;
+  std::optional<TableClients> tables_;
   std::vector<Put> puts_;
   uint64_t values_ = 0;
   int writers_ = 0;

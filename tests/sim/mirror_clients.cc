@@ -8,6 +8,7 @@
 
 #include "absl/strings/match.h"
 #include "tests/sim/erasure_clients.h"
+#include "tests/sim/table_clients.h"
 
 namespace flotilla::sim {
 
@@ -172,6 +173,10 @@ StatusTask MirrorClients::LookOnce(backup::Cluster& source, backup::Cluster& tar
   if (const std::string key = ErasureClients::FindSplitCommit(erased.value_or(Pairs()));
       !key.empty()) {
     cluster_.violations().Add("mirror: a commit lacks " + key);
+  }
+  const absl::StatusOr<Pairs> table = co_await ScanNow(target, TableClients::kKeyspace);
+  if (table.ok() && !table->empty() && *table != TableClients::Rows()) {
+    cluster_.violations().Add("mirror: the standby lacks rows of a table that is being restored");
   }
   Sight sight{position_, is_promoted_, {}};
   CO_ASSIGN_OR_RETURN(sight.rows, co_await ScanNow(target, library_.keyspace));
