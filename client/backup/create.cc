@@ -201,8 +201,7 @@ class Creator {
     summary_.set_schedule(options_.schedule);
     // A keyspace that is created after this listing has no transactional keys at the timestamp.
     CO_ASSIGN_OR_RETURN(contents_, co_await cluster_.ListSets(options_.scope));
-    CO_ASSIGN_OR_RETURN(*contents_.mutable_settings(),
-                        co_await ReadSettings(cluster_, /*with_users=*/!contents_.has_only()));
+    CO_RETURN_IF_ERROR(co_await AddSettings(cluster_, contents_));
     co_return co_await HoldBackGc();
   }
 

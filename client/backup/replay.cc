@@ -81,6 +81,10 @@ class Replayer {
     manifest.summary.set_timestamp(timestamp_);
     if (base_.contents.has_settings())
       *manifest.contents.mutable_settings() = base_.contents.settings();
+    for (const std::string& text : base_.contents.left_out()) {
+      if (!options_.keyspace.has_value())
+        manifest.contents.add_left_out("the backup lacks " + text);
+    }
     std::vector<Replayed*> by_age;
     by_age.reserve(sets_.size());
     for (auto& [id, replayed] : sets_) by_age.push_back(&replayed);

@@ -4,7 +4,9 @@
 
 #include <algorithm>
 
+#include "common/auth/directory.h"
 #include "common/auth/state_changes.h"
+#include "common/backup/inventory.h"
 #include "common/base/bytes.h"
 #include "common/base/coding.h"
 
@@ -54,24 +56,6 @@ bool IsWithheld(const absl::Status& status) {
   return absl::IsUnimplemented(status) || absl::IsPermissionDenied(status);
 }
 
-StatusTask ReadTeams(Cluster& cluster, bool with_users, v1::Settings& settings) {
-  const usage::v1::GetUsageRequest for_quotas;
-  const auto usage = co_await cluster.CallPd<usage::v1::GetUsageResponse>(
-      "flotilla.usage.v1.Usage/GetUsage", for_quotas);
-  if (!usage.ok()) co_return IsWithheld(usage.status()) ? absl::OkStatus() : usage.status();
-  for (const usage::v1::KeyspaceUsage& row : usage->keyspaces()) {
-    if (row.has_quota()) *settings.add_quotas() = row.quota();
-  }
-  if (!with_users) co_return absl::OkStatus();
-  auth::v1::GetRequest for_rights;
-  for_rights.set_known_version(0);
-  const auto rights = co_await cluster.CallPdIfAllowed<auth::v1::GetResponse>(
-      "flotilla.auth.v1.Auth/Get", for_rights);
-  if (!rights.ok()) co_return IsWithheld(rights.status()) ? absl::OkStatus() : rights.status();
-  if (rights->has_state()) *settings.mutable_rights() = rights->state();
-  co_return absl::OkStatus();
-}
-
 // What is left out because its keyspace is gone goes to `without_keyspace`.
 StatusTask ApplyTeams(Cluster& cluster, const v1::Settings& wanted, const v1::Settings& present,
                       std::vector<std::string>& applied,
@@ -110,7 +94,39 @@ StatusTask ApplyTeams(Cluster& cluster, const v1::Settings& wanted, const v1::Se
 
 }  // namespace
 
-TaskOr<v1::Settings> ReadSettings(Cluster& cluster, bool with_users) {
+StatusTask UpdateRights(Cluster& cluster, ReadableRights& rights) {
+  constexpr char kGet[] = "flotilla.auth.v1.Auth/Get";
+  auth::v1::GetRequest request;
+  request.set_known_version(rights.state ? rights.state->head().version() : UINT64_MAX);
+  auto response = co_await cluster.CallPdIfAllowed<auth::v1::GetResponse>(kGet, request);
+  if (response.ok() && response->has_state()) rights = {std::move(*response->mutable_state())};
+  if (response.ok() && rights.state.has_value()) co_return absl::OkStatus();
+  if (response.ok()) {
+    // The caller may see only a part, or there is no TLS. Then PD refuses the request for that part
+    // with the error type UNKNOWN.
+    request.clear_known_version();
+    response = co_await cluster.CallPd<auth::v1::GetResponse>(kGet, request);
+    if (absl::IsUnknown(response.status())) response = absl::UnimplementedError("there is no TLS");
+  }
+  if (!IsWithheld(response.status())) CO_RETURN_IF_ERROR(response.status());
+  rights = {std::nullopt, !absl::IsUnimplemented(response.status())};
+  co_return absl::OkStatus();
+}
+
+TaskOr<std::vector<usage::v1::Quota>> ReadQuotas(Cluster& cluster) {
+  const usage::v1::GetUsageRequest request;
+  const auto usage = co_await cluster.CallPd<usage::v1::GetUsageResponse>(
+      "flotilla.usage.v1.Usage/GetUsage", request);
+  std::vector<usage::v1::Quota> quotas;
+  if (IsWithheld(usage.status())) co_return quotas;
+  CO_RETURN_IF_ERROR(usage.status());
+  for (const usage::v1::KeyspaceUsage& row : usage->keyspaces()) {
+    if (row.has_quota()) quotas.push_back(row.quota());
+  }
+  co_return quotas;
+}
+
+StatusTask AddSettings(Cluster& cluster, v1::Contents& contents) {
   const pb::GetOptionsRequest for_options;
   const pb::GetPlacementRulesRequest for_rules;
   const auto options = co_await cluster.CallPdIfAllowed<pb::GetOptionsResponse>(
@@ -123,7 +139,9 @@ TaskOr<v1::Settings> ReadSettings(Cluster& cluster, bool with_users) {
   for (const absl::Status* status : {&options.status(), &rules.status(), &jobs.status()}) {
     if (!IsWithheld(*status)) CO_RETURN_IF_ERROR(*status);
   }
-  v1::Settings settings;
+  if (absl::IsPermissionDenied(options.status()))
+    contents.add_left_out("options, placement rules and schedules, which a user may not read");
+  v1::Settings& settings = *contents.mutable_settings();
   for (int i = 0; options.ok() && i < options->options_size(); ++i) {
     const pb::Option& option = options->options(i);
     if (option.is_set()) (*settings.mutable_options())[option.name()] = option.value();
@@ -132,8 +150,45 @@ TaskOr<v1::Settings> ReadSettings(Cluster& cluster, bool with_users) {
   for (int i = 0; jobs.ok() && i < jobs->schedules_size(); ++i) {
     *settings.add_schedules() = jobs->schedules(i).schedule();
   }
-  CO_RETURN_IF_ERROR(co_await ReadTeams(cluster, with_users, settings));
-  co_return settings;
+  CO_ASSIGN_OR_RETURN(const auto quotas, co_await ReadQuotas(cluster));
+  settings.mutable_quotas()->Assign(quotas.begin(), quotas.end());
+  if (contents.has_only()) co_return absl::OkStatus();
+  ReadableRights rights;
+  CO_RETURN_IF_ERROR(co_await UpdateRights(cluster, rights));
+  if (rights.is_withheld)
+    contents.add_left_out("users and their rights, which only the role admin may read");
+  if (rights.state && rights.state->head().version() != 0)
+    *settings.mutable_rights() = *rights.state;
+  co_return absl::OkStatus();
+}
+
+std::vector<std::string> NotCarriedBy(const v1::Contents& contents, bool with_settings) {
+  std::vector<std::string> names;
+  for (const ClusterPart& part : Inventory()) {
+    const bool is_in_settings = with_settings && contents.has_settings() &&
+                                !(contents.has_only() && part.places == "m/rights");
+    if (part.backup == Fate::kLeftOut || (part.backup == Fate::kOnRequest && !is_in_settings))
+      names.emplace_back(part.name);
+  }
+  return names;
+}
+
+TaskOr<std::string> DescribeExposure(Cluster& cluster, const v1::Contents& contents) {
+  if (!contents.settings().has_rights()) co_return std::string();
+  ReadableRights rights;
+  CO_RETURN_IF_ERROR(co_await UpdateRights(cluster, rights));
+  if (!rights.state.has_value()) {
+    co_return std::string(
+        "the backup's cluster had users, but this one has no TLS or is too old for them, so every "
+        "client has all keys");
+  }
+  const std::vector<std::string> gaps = auth::MissingRestrictions(
+      contents.settings().rights(), *rights.state, cluster.runtime().clock().WallMillis() / 1000);
+  if (gaps.empty()) co_return std::string();
+  co_return fmt::format(
+      "this cluster admits more clients than the backup's did, because it lacks {}; `flotilla "
+      "restore --only-settings` applies the backup's rights",
+      fmt::join(gaps, ", and "));
 }
 
 StatusTask ApplySettings(Cluster& cluster, const v1::Contents& contents,
@@ -150,8 +205,9 @@ StatusTask ApplySettings(Cluster& cluster, const v1::Contents& contents,
     }
   }
   // The default rule follows the options, and should go on doing so.
-  CO_ASSIGN_OR_RETURN(const v1::Settings present,
-                      co_await ReadSettings(cluster, wanted.has_rights()));
+  v1::Contents own;
+  CO_RETURN_IF_ERROR(co_await AddSettings(cluster, own));
+  const v1::Settings& present = own.settings();
   std::vector<std::string> without_keyspace;
   for (const pb::PlacementRule& saved : wanted.rules()) {
     const std::string name = fmt::format("placement rule {}/{}", saved.group(), saved.id());

@@ -12,6 +12,10 @@
 namespace flotilla::auth {
 namespace {
 
+bool HasExpiredAt(int64_t now, const v1::Certificate& one) {
+  return one.expires_at() != 0 && one.expires_at() < now;
+}
+
 class ChangeList {
  public:
   v1::RightsChange& Add(std::string text, const std::string& principal = "") {
@@ -110,6 +114,32 @@ std::vector<NamedChange> ChangesToAdd(const v1::State& wanted, const v1::State& 
         ->set_mode(settings.mode());
   }
   return std::move(list.changes);
+}
+
+std::vector<std::string> MissingRestrictions(const v1::State& before, const v1::State& present,
+                                             int64_t now) {
+  std::vector<std::string> missing;
+  // Unless grants are enforced, only a user of its name limits a certificate with the role
+  // `client`.
+  std::set<std::string> names(before.head().deleted_users().begin(),
+                              before.head().deleted_users().end());
+  for (const v1::Principal& one : before.principals()) {
+    if (!one.is_group()) names.insert(one.name());
+  }
+  for (const v1::Principal& one : present.principals()) names.erase(one.name());
+  for (const std::string& name : present.head().deleted_users()) names.erase(name);
+  if (present.head().settings().mode() != v1::Settings::ENFORCE) {
+    if (before.head().settings().mode() == v1::Settings::ENFORCE)
+      missing.emplace_back("the access mode enforce");
+    if (!names.empty()) missing.push_back(absl::StrCat(names.size(), " of the users"));
+  }
+  std::set<std::string> revoked;
+  for (const v1::Certificate& one : before.revoked()) {
+    if (!HasExpiredAt(now, one)) revoked.insert(one.serial());
+  }
+  for (const v1::Certificate& one : present.revoked()) revoked.erase(one.serial());
+  if (!revoked.empty()) missing.push_back(absl::StrCat(revoked.size(), " of the revocations"));
+  return missing;
 }
 
 }  // namespace flotilla::auth

@@ -19,6 +19,11 @@ struct NamedChange {
 // becomes valid at any step, and the mode is never loosened.
 std::vector<NamedChange> ChangesToAdd(const v1::State& wanted, const v1::State& present);
 
+// What kept clients out under `before`, and does not under `present`, in phrases. `now` is in
+// seconds since the Unix epoch.
+std::vector<std::string> MissingRestrictions(const v1::State& before, const v1::State& present,
+                                             int64_t now);
+
 }  // namespace flotilla::auth
 
 #endif  // FLOTILLA_COMMON_AUTH_STATE_CHANGES_H_

@@ -45,6 +45,7 @@ class Planner {
     if (view_.is_used) plan_.set_leader(view_.leader);
     ChooseSource();
     DescribeState();
+    DescribeLosses();
     SetLimits();
     Refuse(Refusal());
     if (plan_.refusal().empty() && plan_.source() == PlanResponse::NOTHING) Refuse(MissingWords());
@@ -80,10 +81,6 @@ class Planner {
       for (auto& one : AllOf<keyspacepb::KeyspaceMeta>(*source_, kKeyspacePrefix)) {
         *plan_.add_keyspaces() = std::move(one);
       }
-      for (const std::string& kind : source_->omitted()) {
-        plan_.add_notes(absl::StrCat("the stores' copy has no \"", kind,
-                                     "\" records, which were too large for it"));
-      }
     } else {
       for (const auto& one : view_.request.keyspaces()) *plan_.add_keyspaces() = one;
     }
@@ -99,6 +96,31 @@ class Planner {
       plan_.add_notes(absl::StrCat(old,
                                    ". Such a store has stopped, or it does not reach this member. "
                                    "Do not recover if it may still reach a leader of PD"));
+    }
+  }
+
+  void DescribeLosses() {
+    constexpr char kOpen[] =
+        "every certificate with the role client will have all keys, also a revoked one, until "
+        "`flotilla restore --only-settings` brings the rights back";
+    if (source_ == nullptr) {
+      if (view_.reports.empty()) return;
+      plan_.add_notes(absl::StrCat("users, quotas and all other settings are lost: ", kOpen));
+      return;
+    }
+    const bool omits_rights = std::ranges::count(source_->omitted(), KindOf(kRightsHeadKey)) > 0;
+    if (omits_rights && !view_.is_used) {
+      plan_.add_notes(absl::StrCat("the users are lost: ", kOpen));
+    } else if (omits_rights || !AllOf<auth::v1::Head>(*source_, kRightsHeadKey).empty()) {
+      plan_.add_notes(
+          "the last changes of rights may be lost, so a revoked credential may be valid again: "
+          "check `flotilla access show` afterwards");
+    }
+    // The disk has all kinds, whatever their size.
+    if (source_ == &view_.disk) return;
+    for (const std::string& kind : source_->omitted()) {
+      plan_.add_notes(absl::StrCat("the stores' copy has no \"", kind,
+                                   "\" records, which were too large for it"));
     }
   }
 

@@ -111,4 +111,9 @@ absl::StatusOr<Result> ArchiveCommand::Execute(CommandContext& context) {
   return Use(context, *archive);
 }
 
+void AddNotCarried(const std::vector<std::string>& parts, Result& result) {
+  result.json["not_carried"] = parts;
+  result.text += fmt::format("not carried over: {}\n", fmt::join(parts, ", "));
+}
+
 }  // namespace flotilla::cli

@@ -91,6 +91,9 @@ void DeclareBackupJobCommands(CommandTree& tree, CLI::App& backup);
 void DeclareRestoreCommand(CommandTree& tree);
 void DeclareMirrorCommands(CommandTree& tree);
 
+// Names the parts of a cluster (common/backup/inventory.h) that the command does not carry over.
+void AddNotCarried(const std::vector<std::string>& parts, Result& result);
+
 }  // namespace flotilla::cli
 
 #endif  // FLOTILLA_CLIENT_CLI_BACKUP_ARCHIVE_COMMAND_H_

@@ -10,6 +10,7 @@
 #include "client/backup/choice.h"
 #include "client/backup/create.h"
 #include "client/backup/replay.h"
+#include "client/backup/settings.h"
 #include "client/cli/backup/archive_command.h"
 #include "client/cli/data/kv_keys.h"
 #include "client/cli/option_values.h"
@@ -81,6 +82,7 @@ Result Describe(const Manifest& manifest) {
   const auto& left_out = manifest.contents.left_out();
   result.json["left_out"] = std::vector<std::string>(left_out.begin(), left_out.end());
   for (const std::string& text : left_out) result.text += fmt::format("left out: {}\n", text);
+  AddNotCarried(backup::NotCarriedBy(manifest.contents, /*with_settings=*/true), result);
   return result;
 }
 

@@ -18,6 +18,7 @@
 #include "client/sdk/backup_jobs.h"
 #include "client/toolkit/feed_text.h"
 #include "client/toolkit/table.h"
+#include "common/backup/inventory.h"
 #include "common/base/status_macros.h"
 #include "common/base/utf8.h"
 #include "common/config/value.h"
@@ -33,6 +34,18 @@ class BackupLogCommand final : public ArchiveCommand {
   void DeclareMore(CLI::App& app) override {
     DeclareKey(app, "Encrypt with the key in this file, as the backups there are");
     AddExamples(app, {"backup log s3://bucket/prod", "backup log /mnt/shop --keyspace shop"});
+  }
+
+  static Result DescribeLimits() {
+    const auto parts = [](backup::Fate fate) {
+      return backup::PartsWith(&backup::ClusterPart::log, fate);
+    };
+    std::vector<std::string> older = parts(backup::Fate::kAsOfBackup);
+    for (const std::string& part : parts(backup::Fate::kOnRequest)) older.push_back(part);
+    Result limits{{{"only_in_backups", older}},
+                  fmt::format("only in backups: {}\n", fmt::join(older, ", "))};
+    AddNotCarried(parts(backup::Fate::kLeftOut), limits);
+    return limits;
   }
 
   absl::StatusOr<Result> Use(CommandContext& context, const backup::Archive& archive) override {
@@ -51,6 +64,7 @@ class BackupLogCommand final : public ArchiveCommand {
           control.has_backup ? "all earlier writes" : "its backup"));
     };
     std::string name;
+    const Result limits = DescribeLimits();
     StatusLine line(console);
     control.on_written = [&](const backup::v1::SegmentHeader& header) {
       const std::string to = backup::LastTimeText(header.resolved());
@@ -59,11 +73,12 @@ class BackupLogCommand final : public ArchiveCommand {
       if (console.json) {
         Json json{{"log", header.log()}, {"to", to}, {"lag_ms", lag_ms}};
         toolkit::AddUint64(json, "timestamp", header.resolved());
+        if (name != header.log()) json.update(limits.json);
         console.out << toolkit::DumpJson(std::move(json)) << '\n' << std::flush;
       } else if (name != header.log()) {
         console.out << fmt::format("writing {}/{}; Ctrl-C ends it", archive.name(), header.log())
                     << '\n'
-                    << std::flush;
+                    << limits.text << std::flush;
       }
       name = header.log();
       line.Show(

@@ -155,7 +155,36 @@ class RestoreCommand final : public ArchiveCommand {
   Result Finish(backup::ThreadRuntime& runtime, backup::Cluster& cluster,
                 const backup::Manifest& manifest, Result result) const {
     if (!incomplete_.empty()) result.json["newer_without_manifest"] = incomplete_;
-    if (!applies_settings_ && !has_no_keys_) return result;
+    const bool with_settings = applies_settings_ || has_no_keys_;
+    if (with_settings) result = ApplySettings(runtime, cluster, manifest, std::move(result));
+    AddNotCarried(backup::NotCarriedBy(manifest.contents, with_settings), result);
+    result.json["warnings"] = Json::array();
+    const auto warn = [&result](const std::string& text) {
+      if (text.empty()) return;
+      result.json["warnings"].push_back(text);
+      result.text += fmt::format("warning: {}\n", text);
+    };
+    warn(runtime.Run(backup::DescribeExposure(cluster, manifest.contents))
+             .value_or("this cluster's rights could not be compared with the backup's"));
+    if (with_settings && manifest.contents.settings().has_rights()) {
+      warn(
+          fmt::format("the rights are those of backup {}: repeat the revocations and the deletions "
+                      "of users that came later",
+                      manifest.summary.id()));
+    }
+    for (const backup::v1::KeySet& set : manifest.contents.sets()) {
+      const bool is_restored =
+          !has_no_keys_ && options_.keyspace.value_or(set.keyspace()) == set.keyspace();
+      if (!is_restored || !set.is_disabled() || !set.transactional()) continue;
+      warn(fmt::format(
+          "keyspace {} was disabled; its copy is disabled only if this restore has created it",
+          set.keyspace()));
+    }
+    return result;
+  }
+
+  static Result ApplySettings(backup::ThreadRuntime& runtime, backup::Cluster& cluster,
+                              const backup::Manifest& manifest, Result result) {
     std::vector<std::string> applied;
     const absl::Status status =
         runtime.Run(backup::ApplySettings(cluster, manifest.contents, applied));

@@ -16,11 +16,13 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_split.h"
 #include "absl/time/time.h"
+#include "client/cli/backup/archive_command.h"
 #include "client/cli/command.h"
 #include "client/cli/option_values.h"
 #include "client/sdk/partitioning.h"
 #include "client/toolkit/table.h"
 #include "client/toolkit/time_text.h"
+#include "common/backup/inventory.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 #include "flotilla/pd_recovery.pb.h"
@@ -245,7 +247,11 @@ Result Describe(const PdRecovery& recovery, bool is_applied) {
                {"first_id", plan.limits().next_id()},
                {"first_timestamp_ms", plan.limits().timestamp_ms()},
                {"applied", is_applied}});
-  return {std::move(json), text + "\n"};
+  Result result{std::move(json), text};
+  AddNotCarried(backup::PartsWith(&backup::ClusterPart::pd_recovery, backup::Fate::kLeftOut),
+                result);
+  result.text += '\n';
+  return result;
 }
 
 class PdRecoverCommand final : public ResultCommand {

@@ -307,5 +307,17 @@ TEST_F(RecoveryPlanTest, NamesOfKeyspacesAreChecked) {
   EXPECT_EQ(Plan().refusal(), "");
 }
 
+TEST_F(RecoveryPlanTest, ItSaysWhenMoreClientsMayGetTheKeys) {
+  using ::testing::Contains;
+  Report(1, MakeState(90, "copy"));
+  EXPECT_THAT(Plan().notes(), Contains(HasSubstr("will have all keys")));
+  view_.copy = MakeState(90, "copy");
+  EXPECT_EQ(Plan().notes_size(), 0);
+  Put(*view_.copy, std::string(kRightsHeadKey), auth::v1::Head());
+  EXPECT_THAT(Plan().notes(), Contains(HasSubstr("may be valid again")));
+  view_.copy->add_omitted("rights");
+  EXPECT_THAT(Plan().notes(), Contains(HasSubstr("will have all keys")));
+}
+
 }  // namespace
 }  // namespace flotilla::pd
