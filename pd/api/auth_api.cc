@@ -226,7 +226,14 @@ void AuthApi::Change(const auth::v1::ChangeRequest& request, auth::v1::ChangeRes
   if (state == nullptr) return;
   meta::v1::Command command;
   RightsChange& change = *command.mutable_change_rights() = request.change();
-  if (const absl::Status status = Prepare(call.caller.get(), change); !status.ok()) {
+  command.set_mirror_writer(request.mirror_writer());
+  // The backup of a standby has this mark too, but what a restore creates is the cluster's own.
+  if (change.has_issuer()) change.mutable_issuer()->set_is_mirrored(request.mirror_writer() != 0);
+  absl::Status status = Prepare(call.caller.get(), change);
+  if (request.mirror_writer() != 0 || change.has_mark_mirrored()) {
+    status.Update(parts_.store->CheckMayPropose(features::kStandbyRights));
+  }
+  if (!status.ok()) {
     return FinishWithError(status, response->mutable_header(), std::move(call.done));
   }
   if (change.has_issuer()) issuer_keys_.Forget(change.issuer().name());

@@ -148,7 +148,9 @@ void UsageApi::SetQuota(const usage::v1::SetQuotaRequest& request,
   usage::v1::Quota& change = *command.mutable_set_quota() = request.change();
   change.DiscardUnknownFields();
   const auto keyspace = MustRead(store_->reader().KeyspaceByName(change.keyspace()));
-  absl::Status status = store_->CheckMayPropose(features::kQuotas);
+  command.set_mirror_writer(request.mirror_writer());
+  absl::Status status = store_->CheckMayPropose(
+      request.mirror_writer() != 0 ? features::kStandbyRights : features::kQuotas);
   if (!keyspace.has_value()) {
     status =
         absl::NotFoundError(absl::StrCat("keyspace \"", change.keyspace(), "\" does not exist"));

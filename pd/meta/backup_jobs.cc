@@ -177,6 +177,12 @@ MetaCommands::ResultOr MetaCommands::Do(const JobsChange& command) {
   return meta::v1::Result();
 }
 
+absl::Status CheckMirrorWriter(const backup::v1::Jobs& jobs, uint64_t writer) {
+  const auto mirror = std::ranges::find(jobs.mirrors(), writer, &backup::v1::Mirror::writer);
+  if (mirror != jobs.mirrors().end() && !mirror->is_promoted()) return absl::OkStatus();
+  return absl::InvalidArgumentError("this cluster is no longer the standby of this process");
+}
+
 int64_t DueMs(const ScheduleState& state, int64_t now_ms) {
   if (IsInFuture(std::max(state.set_ms(), state.last_run().started_ms()), now_ms)) return now_ms;
   if (!state.has_last_run()) return state.set_ms();

@@ -31,6 +31,9 @@ bool IsLate(const backup::v1::ScheduleState& state, int64_t now_ms);
 // All but the header.
 void DescribeJobs(const MetaReader& reader, int64_t now_ms, backup::v1::GetJobsResponse& response);
 
+// It fails once the mirror of that process was promoted, ended or taken over.
+absl::Status CheckMirrorWriter(const backup::v1::Jobs& jobs, uint64_t writer);
+
 }  // namespace flotilla::pd
 
 #endif  // FLOTILLA_PD_META_BACKUP_JOBS_H_

@@ -7,6 +7,7 @@
 #include "common/base/status_macros.h"
 #include "pd/gc/gc_rules.h"
 #include "pd/keyspace/keyspace_rules.h"
+#include "pd/meta/backup_jobs.h"
 #include "pd/meta/cluster_version.h"
 #include "pd/meta/meta_keys.h"
 #include "pd/meta/meta_reader.h"
@@ -40,6 +41,9 @@ absl::Status CheckPlaceFor(const metapb::Store& store, const std::vector<metapb:
 }  // namespace
 
 absl::StatusOr<meta::v1::Result> MetaCommands::Run(const meta::v1::Command& command) {
+  if (command.mirror_writer() != 0) {
+    RETURN_IF_ERROR(CheckMirrorWriter(MustRead(reader_->BackupJobs()), command.mirror_writer()));
+  }
   ResultOr result = Carry(command);
   if (result.ok() && command.has_audit()) Record(command.audit());
   return result;

@@ -56,11 +56,12 @@ absl::Status RightsEditor::Edit(const auth::v1::RightsChange& change) {
     head_.mutable_settings()->MergeFrom(change.settings());
     return absl::OkStatus();
   }
-  ASSIGN_OR_RETURN(
-      auth::v1::Principal principal,
-      Find(change.name(),
-           change.has_grant() || change.has_role() ? std::nullopt : std::optional(false)));
-  if (change.has_grant()) {
+  const bool may_be_group = change.has_grant() || change.has_role() || change.has_mark_mirrored();
+  ASSIGN_OR_RETURN(auth::v1::Principal principal,
+                   Find(change.name(), may_be_group ? std::nullopt : std::optional(false)));
+  if (change.has_mark_mirrored()) {
+    principal.set_is_mirrored(change.mark_mirrored());
+  } else if (change.has_grant()) {
     RETURN_IF_ERROR(SetGrant(change.grant(), principal));
     if (change.key_format() != auth::v1::FORMAT_UNKNOWN) head_.set_key_format(change.key_format());
   } else if (change.has_role()) {

@@ -432,5 +432,24 @@ TEST(VisibleRegionsTest, TheyCoverAllKeysAndHaveOnlyTheUsersBoundaries) {
   }
 }
 
+TEST_F(PdUsersTest, OnlyThePresentProcessOfAMirrorChangesTheRightsOfItsStandby) {
+  const auto apply = [this](const std::string& text) {
+    return store_.Apply(FromText<meta::v1::Command>(text)).status();
+  };
+  const auto as_writer = [this](int writer) {
+    return Try(api_, &AuthApi::Change,
+               absl::StrCat("change { name: 'ada' mark_mirrored: true } mirror_writer: ", writer));
+  };
+  CHECK_OK(apply("raise_cluster_version { version: '0.5.0' }"));
+  CHECK_OK(apply("change_backup_jobs { set_mirror { name: '1' writer: 7 } }"));
+  EXPECT_THAT(as_writer(6), HasSubstr("no longer the standby"));
+  EXPECT_EQ(as_writer(7), "");
+  EXPECT_TRUE(store_.reader().Principal("ada")->value().is_mirrored());
+  CHECK_OK(apply("change_backup_jobs { promote_mirror: '1' }"));
+  EXPECT_THAT(as_writer(7), HasSubstr("no longer the standby"));
+  EXPECT_THAT(apply("set_quota { size_bytes: 1 } mirror_writer: 7").ToString(),
+              HasSubstr("no longer the standby"));
+}
+
 }  // namespace
 }  // namespace flotilla::pd
