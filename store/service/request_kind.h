@@ -9,6 +9,7 @@
 #include <type_traits>
 #include <utility>
 
+#include "common/backup/fence.h"
 #include "store/request/api_reply.h"
 #include "store/request/local_reader.h"
 #include "store/service/audited_request.h"
@@ -134,6 +135,12 @@ Demand DemandOf(const Request& request, const KeyCodec& codec) {
     const bool has_key = requires { request.key(); };
     const bool has_keys = requires { request.keys(); };
     demand.reads_range = !has_key && !has_keys;
+  }
+  if constexpr (kIsOneOf<Request, kv::PrewriteRequest, kv::RawBatchPutRequest>) {
+    // The source has admitted these writes under the same quota. A region refuses them unless it is
+    // that mirror's standby.
+    if (request.context().request_source().starts_with(backup::kMirrorSource))
+      demand.needs_rate = demand.adds_data = false;
   }
   return demand;
 }
