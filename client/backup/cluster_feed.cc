@@ -30,15 +30,19 @@ std::vector<KeyRange> RangesOf(const v1::KeySet& set, bool has_keyspaces) {
 }
 
 TaskOr<std::map<std::string, v1::KeySet>> ListSetsWithFeeds(Cluster& cluster, const Scope& scope) {
+  CO_ASSIGN_OR_RETURN(const v1::Contents contents, co_await cluster.ListSets(scope));
+  co_return SetsWithFeeds(contents);
+}
+
+absl::StatusOr<std::map<std::string, v1::KeySet>> SetsWithFeeds(const v1::Contents& contents) {
   // Each has a feed, with its requests and the events that it has read ahead.
   constexpr size_t kMaxSets = 512;
-  CO_ASSIGN_OR_RETURN(const v1::Contents contents, co_await cluster.ListSets(scope));
   std::map<std::string, v1::KeySet> sets;
   for (const v1::KeySet& set : contents.sets()) {
     if (HasFeed(set)) (sets[IdOf(set)] = set).clear_parts();
   }
-  if (!sets.empty() && sets.size() <= kMaxSets) co_return std::move(sets);
-  co_return absl::FailedPreconditionError(
+  if (!sets.empty() && sets.size() <= kMaxSets) return sets;
+  return absl::FailedPreconditionError(
       sets.empty()
           ? "these keys have no feeds: raw keys need a keyspace that was created with --history"
           : fmt::format("one command follows at most {} sets of keys; choose one with --keyspace",

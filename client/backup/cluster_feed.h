@@ -23,6 +23,8 @@ std::string IdOf(const v1::KeySet& set);
 std::vector<KeyRange> RangesOf(const v1::KeySet& set, bool has_keyspaces);
 // The sets that have feeds now, by IdOf. FailedPrecondition: there are none, or too many.
 TaskOr<std::map<std::string, v1::KeySet>> ListSetsWithFeeds(Cluster& cluster, const Scope& scope);
+// The same for a listing that the caller has made.
+absl::StatusOr<std::map<std::string, v1::KeySet>> SetsWithFeeds(const v1::Contents& contents);
 
 // The feed of one set.
 struct Followed {

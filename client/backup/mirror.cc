@@ -10,6 +10,7 @@
 #include "client/backup/archive.h"
 #include "client/backup/restore_fences.h"
 #include "client/backup/set_mirror.h"
+#include "client/backup/settings_mirror.h"
 #include "client/feed/follow.h"
 #include "client/toolkit/byte_text.h"
 #include "client/toolkit/feed_text.h"
@@ -45,6 +46,20 @@ TaskOr<v1::Fence> NewWriter(Cluster& target, const std::string& name) {
   CO_ASSIGN_OR_RETURN(const uint64_t now, co_await target.NewTimestamp());
   fence.set_writer(now);
   co_return fence;
+}
+
+std::vector<std::string> KeysLeftOutOf(const v1::Contents& contents) {
+  std::vector<std::string> raw, left_out;
+  for (const v1::KeySet& set : contents.sets()) {
+    if (!HasFeed(set)) raw.push_back(set.keyspace().empty() ? "(plain keys)" : set.keyspace());
+  }
+  if (!raw.empty())
+    left_out.push_back("the raw keys of these keyspaces, which have no history: " +
+                       NamesForRecord(raw));
+  if (!contents.has_only() && !contents.left_out().empty()) {
+    left_out.push_back(NamesForRecord({contents.left_out().begin(), contents.left_out().end()}));
+  }
+  return left_out;
 }
 
 class Mirrorer {
@@ -93,8 +108,8 @@ class Mirrorer {
       runtime_.Notify(
           fmt::format("the target does not refuse other writers: {}", FromAbsl(allowed.message())));
     }
-    CO_RETURN_IF_ERROR(co_await CheckSets(/*is_new=*/record_.name().empty()));
     if (record_.name().empty()) {
+      CO_RETURN_IF_ERROR(co_await CheckSets());
       record_.set_position(listed_at_);
       record_.set_is_copying(true);
     }
@@ -105,6 +120,7 @@ class Mirrorer {
       copy.set_position(record_.is_copying() ? 0 : record_.position());
       copy.set_reach(listed_at_);
     }
+    settings_at_ = record_.position();
     record_.set_name(name);
     record_.set_writer(parts_.fence.writer());
     CO_RETURN_IF_ERROR(co_await SaveRecord());
@@ -118,23 +134,14 @@ class Mirrorer {
   }
 
   // A new mirror writes nothing before it knows that no keys of the target are in its way.
-  StatusTask CheckSets(bool is_new) {
+  StatusTask CheckSets() {
     CO_ASSIGN_OR_RETURN(const v1::Contents contents, co_await source_.ListSets(options_.scope));
-    std::vector<std::string> left_out;
     for (const v1::KeySet& set : contents.sets()) {
-      if (!HasFeed(set)) {
-        left_out.push_back(set.keyspace().empty() ? "(plain keys)" : set.keyspace());
-      } else if (is_new && !options_.replaces) {
+      if (HasFeed(set) && !options_.replaces)
         CO_RETURN_IF_ERROR(co_await CheckUnused(target_, set));
-      }
-    }
-    if (!left_out.empty()) {
-      runtime_.Notify(
-          fmt::format("raw keys are not mirrored in these keyspaces, which have no history: {}",
-                      fmt::join(left_out, ", ")));
     }
     // On the way back, the target still keeps the changes for the mirror that was promoted.
-    if (is_new) (co_await ForgetInSource(target_, source_.id(), options_.scope)).IgnoreError();
+    (co_await ForgetInSource(target_, source_.id(), options_.scope)).IgnoreError();
     co_return absl::OkStatus();
   }
 
@@ -148,7 +155,7 @@ class Mirrorer {
           runtime_.Notify(fmt::format("waiting for PD: {}", FromAbsl(listed.message())));
         next = runtime_.clock().Now() + kPositionInterval;
       }
-      uint64_t shown = listed_at_;
+      uint64_t shown = settings_at_;
       for (const auto& [id, set] : sets_) {
         if (set.trouble().ok() && !gone_.contains(id)) shown = std::min(shown, set.shown());
       }
@@ -170,7 +177,8 @@ class Mirrorer {
   // Begins to mirror the new sets of the source, and stops those that are gone.
   StatusTask Refresh() {
     CO_ASSIGN_OR_RETURN(const uint64_t now, co_await source_.NewTimestamp());
-    CO_ASSIGN_OR_RETURN(const auto listed, co_await ListSetsWithFeeds(source_, options_.scope));
+    CO_ASSIGN_OR_RETURN(const v1::Contents contents, co_await source_.ListSets(options_.scope));
+    CO_ASSIGN_OR_RETURN(const auto listed, SetsWithFeeds(contents));
     listed_at_ = now;
     began_at_ = std::min(began_at_, now);
     NoteLeft(listed);
@@ -183,7 +191,6 @@ class Mirrorer {
       return !entry.second.is_running() && gone_.erase(entry.first) > 0;
     });
     const bool is_first = sets_.empty();
-    std::vector<SetMirror*> added;
     for (const auto& [id, set] : listed) {
       // A keyspace's successor waits until the coroutines of its name have ended.
       const auto has_name = [&name = set.keyspace(), this](const std::string& other) {
@@ -193,12 +200,54 @@ class Mirrorer {
       std::optional<v1::Mirror::Copy> copy;
       const auto saved = std::ranges::find(record_.copies(), id, &v1::Mirror::Copy::set);
       if (is_first && saved != record_.copies().end()) copy = *saved;
-      added.push_back(&sets_.try_emplace(id, &parts_, set, std::move(copy)).first->second);
+      sets_.try_emplace(id, &parts_, set, std::move(copy));
     }
-    for (SetMirror* set : added) set->Run();
+    // The access mode and the revocations come before the first keys.
+    const absl::Status followed = co_await FollowSettings(contents);
+    for (auto& [id, set] : sets_) {
+      if (followed.ok() && !set.is_running() && !gone_.contains(id)) set.Run();
+    }
+    CO_RETURN_IF_ERROR(followed);
     if (record_.left().empty()) co_return absl::OkStatus();
     CO_ASSIGN_OR_RETURN(const auto present, co_await ListSetsWithFeeds(target_, options_.scope));
     NameLeft(present);
+    co_return absl::OkStatus();
+  }
+
+  StatusTask FollowSettings(const v1::Contents& contents) {
+    const Scope everything;
+    CO_ASSIGN_OR_RETURN(const v1::Contents present, co_await target_.ListSets(everything));
+    std::set<uint32_t> present_ids;
+    for (const v1::KeySet& set : present.sets()) present_ids.insert(set.keyspace_id());
+    SettingsMirror::Keyspaces keyspaces;
+    std::set<std::string> unclaimed;
+    bool is_complete = true;
+    for (const v1::KeySet& set : contents.sets()) {
+      if (!HasFeed(set)) continue;
+      keyspaces[set.keyspace()] = set;
+      const auto mirror = sets_.find(IdOf(set));
+      if (mirror != sets_.end() && mirror->second.copy().has_value() &&
+          present_ids.contains(mirror->second.copy()->keyspace_id()))
+        continue;
+      unclaimed.insert(set.keyspace());
+      is_complete &= mirror != sets_.end() && !mirror->second.trouble().ok();
+    }
+    for (const std::string& name : unclaimed) keyspaces.erase(name);
+    CO_ASSIGN_OR_RETURN(const SettingsMirror::Report report,
+                        co_await settings_.Follow(keyspaces, present));
+    // A keyspace that the target does not have yet gets its grants in a later round.
+    if (is_complete) settings_at_ = listed_at_;
+    if (std::exchange(settings_trouble_, report.trouble) != report.trouble &&
+        !report.trouble.empty())
+      runtime_.Notify(report.trouble);
+    std::vector<std::string> left_out = KeysLeftOutOf(contents);
+    left_out.insert(left_out.end(), report.left_out.begin(), report.left_out.end());
+    for (const std::string& text : left_out) {
+      if (std::ranges::count(state_.left_out, text) == 0) runtime_.Notify("not mirrored: " + text);
+    }
+    state_.left_out = left_out;
+    record_.mutable_left_out()->Assign(left_out.begin(), left_out.end());
+    record_.set_names_left_out(true);
     co_return absl::OkStatus();
   }
 
@@ -235,7 +284,7 @@ class Mirrorer {
     record_.clear_copies();
     record_.clear_troubles();
     record_.set_is_copying(false);
-    uint64_t position = listed_at_;
+    uint64_t position = settings_at_;
     uint64_t troubles = 0;
     for (const auto& [id, set] : sets_) {
       if (gone_.contains(id)) continue;
@@ -254,6 +303,7 @@ class Mirrorer {
       record_.add_troubles(fmt::format("the keys of {} are not mirrored either",
                                        toolkit::Counted(troubles - kMaxTroubles, "more key set")));
     }
+    if (!settings_trouble_.empty()) record_.add_troubles(settings_trouble_);
     record_.set_position(position);
     return SaveRecord();
   }
@@ -282,6 +332,10 @@ class Mirrorer {
   const MirrorOptions& options_;
   MirrorState& state_;
   SetMirror::Parts parts_;
+  SettingsMirror settings_{&parts_};
+  // The target has the source's rights and quotas as of this timestamp, unless there is trouble.
+  uint64_t settings_at_ = 0;
+  std::string settings_trouble_;
   v1::Mirror record_;
   // When the sets were listed first and last. A keyspace that was not there had no keys then.
   uint64_t began_at_ = UINT64_MAX;
@@ -387,6 +441,7 @@ TaskOr<std::vector<std::string>> FindMirrors(Cluster& target, std::optional<uint
 TaskOr<v1::Mirror> Promote(Cluster& target, const std::string& name) {
   CO_RETURN_IF_ERROR(co_await target.Check(features::kStandbys));
   CO_ASSIGN_OR_RETURN(const v1::Mirror before, co_await LoadMirror(target, name));
+  CO_RETURN_IF_ERROR(co_await AwaitRights(target));
   v1::JobsChange change;
   change.set_promote_mirror(name);
   CO_RETURN_IF_ERROR(co_await target.ChangeJobs(change));

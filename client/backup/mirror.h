@@ -29,6 +29,8 @@ struct MirrorState {
   uint64_t position = 0;
   // Why these are not mirrored, in sentences.
   std::vector<std::string> troubles;
+  // As in v1::Mirror.
+  std::vector<std::string> left_out;
   // The puts and deletions that this call has applied.
   uint64_t events = 0;
 };

@@ -113,6 +113,23 @@ StatusTask UpdateRights(Cluster& cluster, ReadableRights& rights) {
   co_return absl::OkStatus();
 }
 
+StatusTask AwaitRights(Cluster& cluster) {
+  constexpr int kAttempts = 50;
+  ReadableRights rights;
+  CO_RETURN_IF_ERROR(co_await UpdateRights(cluster, rights));
+  if (!rights.state.has_value()) co_return absl::OkStatus();
+  auth::v1::GetSpreadRequest request;
+  request.set_version(rights.state->head().version());
+  for (int attempt = 0; attempt < kAttempts; ++attempt) {
+    CO_ASSIGN_OR_RETURN(const auto spread, co_await cluster.CallPd<auth::v1::GetSpreadResponse>(
+                                               "flotilla.auth.v1.Auth/GetSpread", request));
+    if (spread.waiting_stores().empty()) co_return absl::OkStatus();
+    CO_RETURN_IF_ERROR(co_await cluster.runtime().Sleep(std::chrono::milliseconds(100)));
+  }
+  cluster.runtime().Notify("some stores do not enforce the last changes of rights yet");
+  co_return absl::OkStatus();
+}
+
 TaskOr<std::vector<usage::v1::Quota>> ReadQuotas(Cluster& cluster) {
   const usage::v1::GetUsageRequest request;
   const auto usage = co_await cluster.CallPd<usage::v1::GetUsageResponse>(

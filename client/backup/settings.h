@@ -19,6 +19,8 @@ struct ReadableRights {
 };
 // If `rights` has a state, PD sends another only if that has changed.
 StatusTask UpdateRights(Cluster& cluster, ReadableRights& rights);
+// Waits until the stores that report to PD enforce its present rights, for a few seconds at most.
+StatusTask AwaitRights(Cluster& cluster);
 TaskOr<std::vector<usage::v1::Quota>> ReadQuotas(Cluster& cluster);
 
 // It leaves out what this PD is too old to have. What the caller may not see is named as left out.

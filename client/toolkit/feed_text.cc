@@ -126,6 +126,7 @@ Json JobsToJson(const backup::v1::GetJobsResponse& status) {
     if (mirror.is_promoted()) continue;
     json["mirrors"].push_back({{"source", mirror.name()},
                                {"copying", mirror.is_copying()},
+                               {"left_out", LeftOutBy(mirror)},
                                {"lag_ms", LagMs(status, mirror)},
                                {"troubles", std::vector<std::string>(mirror.troubles().begin(),
                                                                      mirror.troubles().end())}});
@@ -166,6 +167,13 @@ std::vector<std::string> LeftKeyspacesOf(const backup::v1::Mirror& mirror) {
   return texts;
 }
 
+std::vector<std::string> LeftOutBy(const backup::v1::Mirror& mirror) {
+  if (mirror.names_left_out()) return {mirror.left_out().begin(), mirror.left_out().end()};
+  return {
+      "raw keys without history, users, grants, revocations and quotas: the mirror has only just "
+      "begun, or is older than release 0.5.0"};
+}
+
 std::string MirrorsText(const backup::v1::GetJobsResponse& status) {
   std::string text;
   for (const auto& feed : status.feeds()) {
@@ -178,6 +186,8 @@ std::string MirrorsText(const backup::v1::GetJobsResponse& status) {
     text += fmt::format("standby of cluster {}, {} behind{}\n", PartnerText(mirror.name()),
                         HumanSeconds(LagMs(status, mirror) / 1000),
                         mirror.is_copying() ? " and still copying" : "");
+    for (const std::string& part : LeftOutBy(mirror))
+      text += fmt::format("  not mirrored: {}\n", part);
   }
   return text;
 }

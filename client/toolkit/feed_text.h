@@ -33,6 +33,8 @@ std::string PartnerText(const std::string& name);
 inline constexpr int kMaxLeftKeyspaces = 64;
 // A sentence for each of them, and one more if the record is full.
 std::vector<std::string> LeftKeyspacesOf(const backup::v1::Mirror& mirror);
+// What the source has and this mirror does not copy, in phrases.
+std::vector<std::string> LeftOutBy(const backup::v1::Mirror& mirror);
 // Schedules that fail or are late, and feeds and mirrors that are far behind.
 std::vector<std::string> BackupNotes(const backup::v1::GetJobsResponse& status);
 

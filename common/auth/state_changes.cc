@@ -1,6 +1,7 @@
 #include "common/auth/state_changes.h"
 
 #include <algorithm>
+#include <functional>
 #include <map>
 #include <set>
 #include <utility>
@@ -67,10 +68,95 @@ class ChangeList {
     }
   }
 
+  // Takes from `present` what `wanted`, which has the same name and kind, lacks.
+  void TrimPrincipal(const v1::Principal& wanted, const v1::Principal& present) {
+    const std::string& name = present.name();
+    if (!present.is_mirrored()) Mark(name);
+    if (RoleOf(wanted) < RoleOf(present))
+      Add("the lower role of " + name, name).set_role(wanted.role());
+    for (const std::string& group : present.groups()) {
+      if (std::ranges::count(wanted.groups(), group) > 0) continue;
+      Add(absl::StrCat("the removal of ", name, " from group ", group), name)
+          .set_leave_group(group);
+    }
+    for (const v1::Grant& grant : present.grants()) {
+      const auto kept = std::ranges::find_if(wanted.grants(), [&grant](const v1::Grant& one) {
+        return IsSameScope(one.scope(), grant.scope());
+      });
+      if (kept != wanted.grants().end() && kept->right() >= grant.right()) continue;
+      v1::Grant& lower =
+          *Add(absl::StrCat("the lower right of ", name, " on ", TextOf(grant.scope())), name)
+               .mutable_grant() = grant;
+      lower.set_right(kept == wanted.grants().end() ? v1::RIGHT_NONE : kept->right());
+    }
+  }
+
+  void Mark(const std::string& name) { Add("the origin of " + name, name).set_mark_mirrored(true); }
+
   std::set<std::string> revoked;
   std::set<std::string> deleted;
   std::vector<NamedChange> changes;
 };
+
+template <typename Field, typename Predicate>
+void DropFrom(Field* field, Predicate predicate) {
+  field->erase(std::remove_if(field->begin(), field->end(), predicate), field->end());
+}
+
+// PD drops expired credentials whenever it adds one, so a copy with them would never be complete.
+void DropExpired(v1::State& state, int64_t now) {
+  // PD keeps them for a day, in case clocks differ.
+  constexpr int64_t kMarginSeconds = 43'200;
+  DropFrom(state.mutable_revoked(), std::bind_front(HasExpiredAt, now - kMarginSeconds));
+  for (v1::Principal& one : *state.mutable_principals()) {
+    DropFrom(one.mutable_certificates(), std::bind_front(HasExpiredAt, now));
+    DropFrom(one.mutable_tokens(), std::bind_front(HasExpiredAt, now));
+  }
+}
+
+// It also drops the deleted principals from `standby`.
+void TrimPrincipals(const v1::State& source, v1::State& standby, ChangeList& list) {
+  std::map<std::string, const v1::Principal*> wanted;
+  for (const v1::Principal& one : source.principals()) wanted[one.name()] = &one;
+  const std::set<std::string> deleted(source.head().deleted_users().begin(),
+                                      source.head().deleted_users().end());
+  const auto must_go = [&](const v1::Principal& one) {
+    if (const v1::Principal* same = wanted[one.name()]) return same->is_group() != one.is_group();
+    // On the way back after a failover, the users of the old source have no mark.
+    return one.is_mirrored() || (!one.is_group() && deleted.contains(one.name()));
+  };
+  for (const v1::Principal& one : standby.principals()) {
+    if (wanted[one.name()] != nullptr && !must_go(one))
+      list.TrimPrincipal(*wanted[one.name()], one);
+  }
+  for (const v1::Principal& one : standby.principals()) {
+    if (!must_go(one)) continue;
+    list.Add("the deletion of " + one.name(), one.name())
+        .mutable_remove()
+        ->set_is_group(one.is_group());
+    if (!one.is_group()) standby.mutable_head()->add_deleted_users(one.name());
+  }
+  DropFrom(standby.mutable_principals(), must_go);
+}
+
+// It also drops the issuers that differ from `standby`, so that they are set again.
+void TrimIssuers(const v1::Head& source, v1::Head& standby, ChangeList& list) {
+  DropFrom(standby.mutable_issuers(), [&](const v1::Issuer& present) {
+    const auto found = std::ranges::find(source.issuers(), present.name(), &v1::Issuer::name);
+    if (found == source.issuers().end()) {
+      if (present.is_mirrored())
+        list.Add("the deletion of issuer " + present.name())
+            .mutable_issuer()
+            ->set_name(present.name());
+      return false;
+    }
+    v1::Issuer wanted = *found;
+    wanted.set_is_mirrored(true);
+    // The standby fetches such keys itself.
+    if (wanted.has_source()) wanted.set_keys(present.keys());
+    return wanted.SerializeAsString() != present.SerializeAsString();
+  });
+}
 
 }  // namespace
 
@@ -113,6 +199,28 @@ std::vector<NamedChange> ChangesToAdd(const v1::State& wanted, const v1::State& 
         .mutable_settings()
         ->set_mode(settings.mode());
   }
+  return std::move(list.changes);
+}
+
+std::vector<NamedChange> ChangesToFollow(v1::State source, v1::State standby, int64_t now) {
+  DropExpired(source, now);
+  ChangeList list;
+  const v1::Settings& settings = source.head().settings();
+  const auto set_mode = [&] {
+    list.Add("access mode " + NameOf(settings.mode()))
+        .mutable_settings()
+        ->set_mode(settings.mode());
+    standby.mutable_head()->mutable_settings()->set_mode(settings.mode());
+  };
+  if (settings.mode() > standby.head().settings().mode()) set_mode();
+  TrimPrincipals(source, standby, list);
+  TrimIssuers(source.head(), *standby.mutable_head(), list);
+  for (const NamedChange& one : ChangesToAdd(source, standby)) {
+    list.changes.push_back(one);
+    if (one.change.has_create()) list.Mark(one.change.name());
+  }
+  // The source's default does not override a mode that was chosen for the standby.
+  if (settings.has_mode() && settings.mode() < standby.head().settings().mode()) set_mode();
   return std::move(list.changes);
 }
 

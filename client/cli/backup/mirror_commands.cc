@@ -16,11 +16,16 @@
 #include "client/toolkit/feed_text.h"
 #include "client/toolkit/table.h"
 #include "client/toolkit/time_text.h"
+#include "common/backup/inventory.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::cli {
 namespace {
+
+std::vector<std::string> NeverMirrored() {
+  return backup::PartsWith(&backup::ClusterPart::mirror, backup::Fate::kLeftOut);
+}
 
 // The options that name the target of a mirror.
 class TargetCommand : public ResultCommand {
@@ -119,7 +124,10 @@ class MirrorCommand final : public TargetCommand {
       return absl::FailedPreconditionError(
           fmt::format("the target has all other keys, but {}", fmt::join(last.troubles, "; ")));
     }
-    return Result{StateJson(context, last), StateText(context, last) + "\n"};
+    Result result{StateJson(context, last), StateText(context, last) + "\n"};
+    result.json["left_out"] = last.left_out;
+    AddNotCarried(NeverMirrored(), result);
+    return result;
   }
 
   absl::StatusOr<Result> Forget(backup::ThreadRuntime& runtime,
@@ -222,13 +230,17 @@ class PromoteCommand final : public TargetCommand {
       const std::vector<std::string> troubles = ExceptionsOf(*mirror);
       result.json["promoted"].push_back({{"source", name},
                                          {"revision", std::to_string(mirror->position())},
-                                         {"troubles", troubles}});
+                                         {"troubles", troubles},
+                                         {"left_out", toolkit::LeftOutBy(*mirror)}});
       result.text +=
           fmt::format("cluster {} takes writes now; it has {} commits of cluster {} up to {}\n",
                       target.id(), troubles.empty() ? "all" : "the", toolkit::PartnerText(name),
                       toolkit::TimestampText(mirror->position()));
       for (const std::string& trouble : troubles) result.text += fmt::format("but {}\n", trouble);
+      for (const std::string& part : toolkit::LeftOutBy(*mirror))
+        result.text += fmt::format("not mirrored: {}\n", part);
     }
+    AddNotCarried(NeverMirrored(), result);
     return result;
   }
 

@@ -11,7 +11,7 @@
 #include "pd/api/visible_regions.h"
 #include "pd/meta/rights_editor.h"
 #include "pd/tso/timestamp.h"
-#include "tests/pd/etcd_fixture.h"
+#include "tests/pd/api/users_fixture.h"
 
 namespace flotilla::pd {
 namespace {
@@ -19,74 +19,6 @@ namespace {
 using ::testing::AllOf;
 using ::testing::HasSubstr;
 using ::testing::Not;
-
-class PdUsersTest : public EtcdFixture {
- protected:
-  static ScheduleConfig HeldVersion() {
-    ScheduleConfig config;
-    config.raise_cluster_version = false;
-    return config;
-  }
-
-  PdUsersTest() : EtcdFixture(HeldVersion()) {
-    Bootstrap();
-    RaiseVersion("0.4.0");
-    CHECK_OK(store_.Apply(FromText<meta::v1::Command>("create_keyspace { name: 'own' }")).status());
-    Call(api_, &AuthApi::Follow,
-         FromText<auth::v1::FollowRequest>("store_id: 1 key_format: FORMAT_V2"));
-    EXPECT_EQ(Change("name: 'ada' create {}"), "");
-    EXPECT_EQ(
-        Change("name: 'ada' grant { scope { keyspace: 'own' prefix: 'a' } right: RIGHT_OWNER }"),
-        "");
-  }
-
-  void RaiseVersion(const char* version) {
-    meta::v1::Command raise;
-    raise.mutable_raise_cluster_version()->set_version(version);
-    CHECK_OK(store_.Apply(raise).status());
-  }
-  void Become(const std::string& name) { caller_ = users_.Named({name}); }
-  // These return the refusal, or an empty text.
-  template <typename Api, typename Request, typename Response, typename Reply>
-  std::string Try(Api& api, void (Api::*method)(const Request&, Response*, Reply),
-                  const std::string& text) {
-    auto request = FromText<Request>(text);
-    if (caller_ != nullptr) request.mutable_header()->set_caller_id(caller_->name);
-    const Response response = Call(api, method, request);
-    return std::string(status_.message()) + response.header().error().message();
-  }
-  std::string Change(const std::string& text) {
-    std::string refusal = Try(api_, &AuthApi::Change, "change {" + text + "}");
-    api_.RunOnce();
-    return refusal;
-  }
-  void Restore(const std::string& text) {
-    const auto saved = FromText<auth::v1::State>(text);
-    for (const auth::NamedChange& one : auth::ChangesToAdd(saved, *users_.directory.state())) {
-      ASSERT_EQ(Change(one.change.DebugString()), "") << one.text;
-    }
-    EXPECT_TRUE(auth::ChangesToAdd(saved, *users_.directory.state()).empty());
-  }
-  std::string SetBarrier(const std::string& id, int64_t seconds, int64_t age_seconds = 0) {
-    const Timestamp at{clock_.WallMillis() - age_seconds * 1000, 0};
-    return Try(gc_, &GcApi::SetGCBarrier,
-               absl::StrCat("barrier_id: '", id, "' barrier_ts: ", at.Packed(),
-                            " ttl_seconds: ", seconds));
-  }
-  std::string DeleteBarrier(const std::string& id) {
-    return Try(gc_, &GcApi::DeleteGCBarrier, "barrier_id: '" + id + "'");
-  }
-  std::string LastAudit() {
-    const audit::v1::Entry entry = AuditedChanges().back();
-    return absl::StrCat(entry.who(), " ", entry.action(), " ", entry.subject());
-  }
-
-  auth::TestUsers users_;
-  PageFetcher provider_;
-  AuthApi api_{{&guard_, &store_, &clock_, &users_.directory, &users_.policy, &metrics_,
-                std::ref(provider_)}};
-  GcApi gc_{&guard_, &store_, &clock_};
-};
 
 TEST_F(PdUsersTest, WrongChangesAreRefusedWithTheReason) {
   const uint64_t version = users_.directory.version();
@@ -430,25 +362,6 @@ TEST(VisibleRegionsTest, TheyCoverAllKeysAndHaveOnlyTheUsersBoundaries) {
     }
     ASSERT_EQ(previous->end(), "");
   }
-}
-
-TEST_F(PdUsersTest, OnlyThePresentProcessOfAMirrorChangesTheRightsOfItsStandby) {
-  const auto apply = [this](const std::string& text) {
-    return store_.Apply(FromText<meta::v1::Command>(text)).status();
-  };
-  const auto as_writer = [this](int writer) {
-    return Try(api_, &AuthApi::Change,
-               absl::StrCat("change { name: 'ada' mark_mirrored: true } mirror_writer: ", writer));
-  };
-  CHECK_OK(apply("raise_cluster_version { version: '0.5.0' }"));
-  CHECK_OK(apply("change_backup_jobs { set_mirror { name: '1' writer: 7 } }"));
-  EXPECT_THAT(as_writer(6), HasSubstr("no longer the standby"));
-  EXPECT_EQ(as_writer(7), "");
-  EXPECT_TRUE(store_.reader().Principal("ada")->value().is_mirrored());
-  CHECK_OK(apply("change_backup_jobs { promote_mirror: '1' }"));
-  EXPECT_THAT(as_writer(7), HasSubstr("no longer the standby"));
-  EXPECT_THAT(apply("set_quota { size_bytes: 1 } mirror_writer: 7").ToString(),
-              HasSubstr("no longer the standby"));
 }
 
 }  // namespace

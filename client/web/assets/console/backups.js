@@ -11,7 +11,8 @@ import { badge, card, command, empty, errorNote, facts, resource, table } from "
  * @typedef {{now_ms: number, schedules: Schedule[],
  *   last_backup: {id: string, location: string, age_ms: number, everything: boolean} | null,
  *   feeds: {name: string, lag_ms: number, expires_in_ms: number}[],
- *   mirrors: {source: string, copying: boolean, lag_ms: number, troubles: string[]}[]}} Jobs
+ *   mirrors: {source: string, copying: boolean, lag_ms: number, troubles: string[],
+ *     left_out: string[]}[]}} Jobs
  */
 
 const INTERVAL_MS = 2000;
@@ -59,6 +60,8 @@ function cardsOf({ now_ms: now, last_backup: last, schedules, feeds, mirrors }) 
       "their keys refuse other writers until they are promoted", h("div.stack", {},
         table(["Source", ">Behind"], mirrors.map((one) =>
           [one.source, code(one.source), one.copying ? "copying" : lag(one.lag_ms)])),
+        mirrors.flatMap((one) => one.left_out)
+          .map((text) => h("p.note", {}, `Not mirrored: ${text}`)),
         mirrors.flatMap((one) => one.troubles).map((text) => h("p.note.bad", {}, text)))),
   ];
 }

@@ -1,0 +1,164 @@
+#!/usr/bin/env python3
+"""Whatever a cluster has, a standby or a restored cluster has too, or the commands name it."""
+import json
+import pathlib
+import shutil
+import signal
+import sys
+import unittest
+import urllib.request
+
+HERE = pathlib.Path(__file__).resolve().parent
+sys.path.append(str(HERE.parents[1]))
+from harness import await_that, main  # noqa: E402
+from sites import TXN, Job, Site  # noqa: E402
+
+ORDERS = ["--keyspace", "orders", *TXN]
+
+
+def set_state(site, state):
+    request = urllib.request.Request(f"http://{site.pd}/pd/api/v2/keyspaces/orders/state", json.dumps({"state": state}).encode(),
+                                     method="PUT")
+    urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request).close()
+
+
+class KeysTest(unittest.TestCase):
+    def setUp(self):
+        self.site, self.other = self.enterContext(Site()), self.enterContext(Site())
+        self.mirror = ["mirror", "--to", self.other.pd]
+
+    def add_disabled_keyspace(self):
+        self.site.cli("keyspace", "create", "orders")
+        self.site.cli(*ORDERS, "kv", "put", "k", "paid")
+        set_state(self.site, "DISABLED")
+
+    def test_a_standby_follows_a_disabled_keyspace_and_names_its_raw_keys(self):
+        site, standby = self.site, self.other
+        site.cli(*self.mirror, "--once")
+        self.add_disabled_keyspace()
+        job = Job(site, self.addCleanup, *self.mirror)
+        job.reach(site.now())
+        self.assertIn("not enabled", standby.cli(*ORDERS, "kv", "get", "k", code=1))
+        set_state(site, "ENABLED")
+        site.cli("keyspace", "create", "invoices")
+        job.reach(site.now())
+        self.assertEqual(standby.cli(*ORDERS, "kv", "get", "k")["value"], "paid")
+        said = [job.end(signal.SIGKILL)[1], standby.run("status", code=None).stdout]
+        promoted = standby.cli("mirror", "promote")
+        for text in *said, promoted["promoted"][0]["left_out"][0]:
+            self.assertIn("no history: DEFAULT, orders, invoices", text)
+        self.assertIn("placement rules", promoted["not_carried"])
+
+    def test_a_log_has_a_disabled_keyspace_and_lists_its_gap(self):
+        site, folder = self.site, self.site.directory / "log"
+
+        def run_log():
+            job = Job(site, self.addCleanup, "backup", "log", folder)
+            job.reach(1)
+            job.reach(site.now())
+            self.assertEqual(job.end(signal.SIGINT)[0], 0)
+
+        run_log()
+        self.add_disabled_keyspace()
+        site.cli(*TXN, "kv", "put", "erased", "1")
+        within_gap = site.now()
+        site.cli("restore", folder, "--keyspace", "DEFAULT", "--prefix", "erased", "--replace", "--yes")
+        run_log()
+        [gap] = site.cli("backup", "list", folder)["logs"][0]["gaps"]
+        self.assertIn(within_gap, range(int(gap["from_timestamp"]), int(gap["to_timestamp"])))
+        self.assertIn("orders was disabled", self.other.cli("restore", folder, "--at", "latest")["warnings"][0])
+        self.assertIn("not enabled", self.other.cli(*ORDERS, "kv", "get", "k", code=1))
+        set_state(self.other, "ENABLED")
+        self.assertEqual(self.other.cli(*ORDERS, "kv", "get", "k")["value"], "paid")
+
+    def test_a_quota_follows_and_does_not_stop_the_mirror(self):
+        site, standby = self.site, self.other
+        for name in "orders", "probe":
+            site.cli("keyspace", "create", name, "--history")
+        site.load(ORDERS, "first/", "v" * 100)
+        site.cli(*self.mirror, "--once")
+        for keys in ORDERS, ORDERS[:2]:
+            site.load(keys, "second/", "v" * 100)
+        for cluster in site, standby:
+            cluster.cli("quota", "set", "orders", "--size", "1KiB")
+        await_that("the standby is full", lambda: "quota" in standby.run(*ORDERS, "kv", "put", "k", "v", code=None).stderr)
+        site.cli("quota", "set", "probe", "--size", "1GiB")
+        standby.cli("quota", "set", "DEFAULT", "--size", "1GiB")
+        site.cli(*self.mirror, "--once")
+        self.assertEqual([standby.checksum(*keys)[0] for keys in (ORDERS, ORDERS[:2])], [600, 300])
+        quotas = standby.run("quota", "list").stdout
+        self.assertEqual([name in quotas for name in ("orders", "probe", "DEFAULT")], [True, True, False])
+
+
+class RightsTest(unittest.TestCase):
+    """Both clusters have the same authority."""
+
+    def setUp(self):
+        self.site = site = self.enterContext(Site(tls=True))
+        other = Site(tls=True, variables={name: value for name, value in site.environment.items() if name.startswith("FLOT")})
+        shutil.copytree(site.certs, other.certs)
+        self.other = self.enterContext(other)
+        self.mirror = ["mirror", "--to", other.pd]
+        site.cli("keyspace", "create", "orders")
+        site.cli(*ORDERS, "kv", "put", "k", "paid")
+        self.client = {"FLOTILLA_CERT": str(site.certs / "client.pem"), "FLOTILLA_KEY": str(site.certs / "client-key.pem")}
+        self.shop = self.add_user(site, "shop")
+
+    @staticmethod
+    def add_user(site, name):
+        folder = site.directory / name
+        site.cli("user", "create", name, "--cert-out", folder)
+        site.cli("grant", name, "write", "--keyspace", "orders")
+        return {"FLOTILLA_CERT": str(folder / f"{name}.pem"), "FLOTILLA_KEY": str(folder / f"{name}-key.pem")}
+
+    def reads(self, *users):
+        return [self.other.run("--timeout", 3, *ORDERS, "kv", "get", "k", variables=user, code=None).returncode == 0
+                for user in users]
+
+    def test_teams_keep_their_rights_and_what_was_taken_away_stays_so(self):
+        site, standby = self.site, self.other
+        revoked, deleted, demoted = (self.add_user(site, name) for name in ("revoked", "deleted", "demoted"))
+        # The keyspace gets another id there.
+        standby.cli("keyspace", "create", "unrelated")
+        site.cli(*self.mirror, "--once")
+        users = [self.shop, self.add_user(standby, "local"), revoked, deleted, demoted, self.client]
+        self.assertEqual(self.reads(*users), [True] * 6)
+        site.cli("revoke", "--cert", revoked["FLOTILLA_CERT"])
+        site.cli("user", "delete", "deleted", "--yes")
+        site.cli("revoke", "demoted", "--keyspace", "orders")
+        site.cli("access", "set", "--mode", "enforce")
+        site.cli(*self.mirror, "--once")
+        self.assertIn("keep their rights: local\n", standby.run("mirror", "promote").stdout)
+        self.assertEqual(self.reads(*users), [True] * 2 + [False] * 4)
+        standby.cli(*ORDERS, "kv", "put", "k", "sent", variables=self.shop)
+
+    def test_a_grant_on_a_new_keyspace_does_not_open_the_copy_of_its_namesake(self):
+        site = self.site
+        site.cli(*self.mirror, "--once")
+        site.cli("keyspace", "delete", "orders", "--yes", "--no-wait")
+        site.cli("keyspace", "create", "orders")
+        self.add_user(site, "successor")
+        site.cli(*self.mirror, "--once", code=1)
+        self.assertNotIn("orders", self.other.run("user", "show", "successor").stdout)
+
+    def test_commands_that_cannot_read_the_users_say_so(self):
+        site = self.site
+        admin = ["--to-tls-cert", site.certs / "admin.pem", "--to-tls-key", site.certs / "admin-key.pem"]
+        for command in [*self.mirror, *admin, "--once"], ["backup", "create", site.directory / "b"]:
+            self.assertRegex(site.cli(*command, variables=self.client)["left_out"][-1], "^users.* role admin")
+        self.assertIn("not mirrored: users", self.other.run("status", code=None).stdout)
+
+    def test_a_restore_warns_if_it_opens_the_keys(self):
+        site, folder = self.site, self.site.directory / "b"
+        site.cli("access", "set", "--mode", "enforce")
+        site.cli("revoke", "--cert", self.shop["FLOTILLA_CERT"])
+        self.assertNotIn("users and their rights", site.cli("backup", "create", folder)["not_carried"])
+        restored = self.other.cli("restore", folder)
+        self.assertIn("users and their rights", restored["not_carried"])
+        self.assertRegex(restored["warnings"][0], "access mode enforce, and 1 of the users, and 1 of the revocations")
+        [warning] = self.other.cli("restore", folder, "--only-settings")["warnings"]
+        self.assertIn("repeat the revocations", warning)
+
+
+if __name__ == "__main__":
+    main()
