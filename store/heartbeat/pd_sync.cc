@@ -90,7 +90,7 @@ std::string PdSync::DeletionOf(const Region& region, const KeyRange& range) cons
     const auto own = static_cast<uint64_t>(parts_.clock->WallMillis())
                      << pdclient::kTimestampLogicalBits;
     const uint64_t timestamp = std::max(own, pd_time_) + kLead;
-    return EncodeErase(region.version(), {{Erasure::Kind::kAllVersions, timestamp, range}});
+    return EncodeErase(region.version(), {{Erasure::Kind::kDestroyed, timestamp, range}});
   }
   WriteCommand command(region.version(), 2 * kMaxKeyBytes);
   // In one entry, so that no reader finds a commit record without its value.

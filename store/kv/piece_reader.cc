@@ -138,7 +138,7 @@ absl::StatusOr<std::unique_ptr<RangeJob>> PieceReader::OpenAtVersion(
   for (size_t i = 0; i < ranges.size() && !call.is_raw && call.on_dropped_table; ++i) {
     ASSIGN_OR_RETURN(const Erasures erasures, snapshot.ErasuresAfter(ranges[i], call.version));
     for (const Erasure& erasure : erasures) {
-      if (erasure.kind != Erasure::Kind::kAllVersions || !backup::IsOfTidbTables(erasure.range)) {
+      if (erasure.kind != Erasure::Kind::kDestroyed || !backup::IsOfTidbTables(erasure.range)) {
         return txn::CheckNotErased(call.version, erasure.timestamp);
       }
       call.on_dropped_table();

@@ -460,14 +460,15 @@ void TxnApi::KvDeleteRange(const kvrpcpb::DeleteRangeRequest& request,
   command->decide = [this, &request, plain = std::move(deletion).Take(), ranges = *ranges,
                      version = region.version()](std::optional<txn::Timestamp> timestamp,
                                                  TxnDecision& decision) {
+    const bool destroys = request.context().request_source() == kDestroySource;
     // TiDB sends each range twice to every store, and many of its tables never had a row.
-    if (request.context().request_source() == kDestroySource &&
-        std::ranges::none_of(ranges, std::bind_front(&HoldsData, store_.engine))) {
+    if (destroys && std::ranges::none_of(ranges, std::bind_front(&HoldsData, store_.engine))) {
       return absl::OkStatus();
     }
     Erasures erasures;
     for (const KeyRange& range : ranges) {
-      erasures.push_back({Erasure::Kind::kAllVersions, timestamp.value_or(0), range});
+      erasures.push_back({destroys ? Erasure::Kind::kDestroyed : Erasure::Kind::kAllVersions,
+                          timestamp.value_or(0), range});
     }
     decision.command = timestamp.has_value() ? EncodeErase(version, erasures) : plain;
     return absl::OkStatus();

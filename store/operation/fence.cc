@@ -146,7 +146,7 @@ multiraft::CommandResult ApplyFence(multiraft::ApplyContext& context, PeerId sel
     DeleteData(context.batch(), range);
     if (command.fence.cleared_ts() == 0) continue;
     if (safe_points != nullptr) safe_points->RaiseErased(range, command.fence.cleared_ts());
-    PutErasure(context.batch(), {Erasure::Kind::kRestore, command.fence.cleared_ts(), range});
+    PutErasure(context.batch(), {Erasure::Kind::kAllVersions, command.fence.cleared_ts(), range});
   }
   if (!command.cleared.empty()) peer.traffic.range_deleted = true;
   result.effect = std::make_unique<FenceEffect>(region);

@@ -23,9 +23,11 @@ struct Erasure {
   enum class Kind : uint8_t {
     // The values of raw keys are gone, and their history stays.
     kValues = 1,
-    kAllVersions = 2,
-    // The same, by a restore.
-    kRestore = 3,
+    // All versions are gone, and the caller has declared that no snapshot needs them. Releases
+    // before 0.5.0 also use it for KvDeleteRange.
+    kDestroyed = 2,
+    // All versions are gone, by KvDeleteRange or a restore.
+    kAllVersions = 3,
     // Anything may have happened to the range up to the timestamp.
     kUnknown = 4,
   };

@@ -102,6 +102,12 @@ TEST_F(DestroyRangeClusterTest, OnlyABackupPassesADroppedTable) {
                          .value();
   EXPECT_EQ(piece.sums().rows(), kRows - 1u) << piece.error();
   EXPECT_TRUE(piece.lacks_dropped_table());
+
+  // An ordinary deletion drops no table, whatever its keys look like.
+  ASSERT_TRUE(IsOk(Do(DeleteRange(KeyAt(2), KeyAt(3)))));
+  const auto later = Finish(Start<backup::v1::ExportResponse>(
+      *route.leader, "flotilla.backup.v1.Backups/Export", request));
+  EXPECT_THAT(later.value().error(), ::testing::HasSubstr("Replaced"));
 }
 
 }  // namespace

@@ -47,12 +47,12 @@ TEST(ErasuresTest, AreClippedJoinedOrderedAndForgotten) {
   engine::MemoryKvEngine engine(&files);
   const auto batch = engine.NewBatch();
   PutErasure(*batch, {Erasure::Kind::kValues, 300, {"a", "d"}});
-  PutErasure(*batch, {Erasure::Kind::kRestore, 200, {"c", ""}});
+  PutErasure(*batch, {Erasure::Kind::kAllVersions, 200, {"c", ""}});
   // Snapshots have brought these parts of them.
   PutErasure(*batch, {Erasure::Kind::kValues, 300, {"bb", "c"}});
-  PutErasure(*batch, {Erasure::Kind::kRestore, 200, {"d", ""}});
+  PutErasure(*batch, {Erasure::Kind::kAllVersions, 200, {"d", ""}});
   ASSERT_TRUE(engine.Write(*batch).ok());
-  const Erasures both{{Erasure::Kind::kRestore, 200, {"c", "e"}},
+  const Erasures both{{Erasure::Kind::kAllVersions, 200, {"c", "e"}},
                       {Erasure::Kind::kValues, 300, {"b", "d"}}};
   EXPECT_EQ(LoadErasures(engine, {"b", "e"}, 199).value(), both);
   EXPECT_EQ(LoadErasures(engine, {"b", "e"}, 200).value(), Erasures{both[1]});
