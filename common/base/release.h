@@ -103,7 +103,7 @@ inline constexpr Feature kPurges{kRelease0_5, "deletions of keyspaces in the Raf
 inline constexpr Feature kLossRecords{kRelease0_5, "feeds that notice recoveries and failovers"};
 inline constexpr Feature kStandbyRights{kRelease0_5, "standbys that follow users and quotas"};
 inline constexpr Feature kDeletedUsers{kRelease0_5, "the names of deleted users"};
-inline constexpr Feature kIssuerUrls{kRelease0_5, "fetched keys and nested claims of JWTs"};
+inline constexpr Feature kIssuerUrls{kRelease0_5, "issuers whose keys PD fetches"};
 inline constexpr Feature kUserRoles{kRelease0_5, "users with a role"};
 
 }  // namespace features
