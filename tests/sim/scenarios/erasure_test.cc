@@ -112,10 +112,13 @@ TEST_F(HiddenLockTest, ADeposedLeaderDoesNotStandInForItsSilentSuccessor) {
 
 TEST_F(HiddenLockTest, AStoreMayReplayItsLogForAnyTime) {
   CommitWithLockOn(node(2));
-  CutOff(node(2));
+  // A crash alone may keep some writes that were not flushed.
+  engine::MemoryKvEngine flushed(&node(2).disk().files);
+  flushed.CopyFlushed(node(2).disk().engine);
+  Kill(node(2));
+  node(2).disk().engine.CopyFlushed(flushed);
   Restart(node(2));
   HoldApply(node(2), true);
-  cluster_->HealLinks();
   RunFor(std::chrono::minutes(1));
   ASSERT_EQ(LocksOn(node(2)), 0u);
   const auto deletion = Send(Deletion());
