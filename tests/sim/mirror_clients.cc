@@ -175,8 +175,10 @@ StatusTask MirrorClients::LookOnce(backup::Cluster& source, backup::Cluster& tar
     cluster_.violations().Add("mirror: a commit lacks " + key);
   }
   const absl::StatusOr<Pairs> table = co_await ScanNow(target, TableClients::kKeyspace);
-  if (table.ok() && !table->empty() && *table != TableClients::Rows()) {
-    cluster_.violations().Add("mirror: the standby lacks rows of a table that is being restored");
+  if (table.ok() && !table->empty()) {
+    has_seen_index_ |= *table == TableClients::Rows(/*with_index=*/true);
+    if (*table != TableClients::Rows(has_seen_index_))
+      cluster_.violations().Add("mirror: the standby lacks rows of a table that is being restored");
   }
   Sight sight{position_, is_promoted_, {}};
   CO_ASSIGN_OR_RETURN(sight.rows, co_await ScanNow(target, library_.keyspace));

@@ -63,6 +63,7 @@ class MirrorClients {
   std::vector<Sight> sights_;
   env::Instant promote_at_;
   bool is_promoted_ = false;
+  bool has_seen_index_ = false;
   int processes_ = 0;
   bool is_finishing_ = false;
   bool is_done_ = false;

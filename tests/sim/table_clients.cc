@@ -7,6 +7,9 @@
 #include <utility>
 
 #include "client/backup/replay.h"
+#include "common/base/coding.h"
+#include "tests/sim/rpc/whole_stream.h"
+#include "tikv/import_sstpb.pb.h"
 
 namespace flotilla::sim {
 namespace {
@@ -16,13 +19,15 @@ using backup::StatusTask;
 // The keys of the table with the id 100 begin so.
 std::string TablePrefix() { return {"t\x80\0\0\0\0\0\0\x64", 9}; }
 
+Pairs::value_type IndexEntry() { return {TablePrefix() + "_i1", "index"}; }
+
 }  // namespace
 
-Pairs TableClients::Rows() {
-  return {{"mDB:1", "schema"},
-          {TablePrefix() + "_i1", "index"},
-          {TablePrefix() + "_r1", "one"},
-          {TablePrefix() + "_r2", "two"}};
+Pairs TableClients::Rows(bool with_index) {
+  Pairs rows = {
+      {"mDB:1", "schema"}, {TablePrefix() + "_r1", "one"}, {TablePrefix() + "_r2", "two"}};
+  if (with_index) rows.insert(rows.begin() + 1, IndexEntry());
+  return rows;
 }
 
 TableClients::TableClients(Cluster* cluster, testing::Tallies* tallies,
@@ -82,7 +87,8 @@ StatusTask TableClients::KeepLog(backup::Cluster& cluster, const backup::Archive
 }
 
 StatusTask TableClients::Operate(backup::Cluster& cluster, const backup::Archive& archive) {
-  if (!has_rows_) return Create(cluster);
+  if (written_at_ == 0) return Create(cluster);
+  if (!has_index_) return ImportIndex(cluster);
   if (backup_.has_value()) return Restore(cluster, archive);
   if (is_finishing_) return CheckLog(cluster, archive);
   return random_.Chance(0.5) ? ChangeState(cluster) : Restore(cluster, archive);
@@ -98,15 +104,63 @@ StatusTask TableClients::Create(backup::Cluster& cluster) {
   CO_ASSIGN_OR_RETURN(const backup::ClusterKeys keys, co_await OpenKeyspace(cluster, kKeyspace));
   const auto put = [](client::Transaction& txn, client::TxnClient::StatusCallback done) {
     absl::Status status;
-    for (const auto& [key, value] : Rows()) status.Update(txn.Put(key, value));
+    for (const auto& [key, value] : Rows(/*with_index=*/false)) status.Update(txn.Put(key, value));
     std::move(done)(status);
   };
   const auto commit = co_await cluster.runtime().Await<absl::StatusOr<client::CommitResult>>(
       [&](auto done) { keys.client().transactions->client().RunAsync(put, {}, done); });
   CO_RETURN_IF_ERROR(commit.status());
   CO_RETURN_IF_ERROR(co_await ChangeState(cluster));
-  has_rows_ = true;
+  written_at_ = commit->commit_ts;
   is_log_stopped_ = false;
+  co_return absl::OkStatus();
+}
+
+// As with TiDB, the pair has a timestamp that the log and the mirror may have passed.
+StatusTask TableClients::ImportIndex(backup::Cluster& cluster) {
+  backup::Runtime& runtime = cluster.runtime();
+  CO_ASSIGN_OR_RETURN(const backup::ClusterKeys keys, co_await OpenKeyspace(cluster, kKeyspace));
+  std::vector<import_sstpb::WriteRequest> writes(2);
+  writes[1].mutable_batch()->set_commit_ts(written_at_);
+  import_sstpb::Pair& pair = *writes[1].mutable_batch()->add_pairs();
+  pair.set_key(keys.codec().ToRequestKey(IndexEntry().first));
+  pair.set_value(IndexEntry().second);
+  pdpb::GetRegionRequest locate;
+  locate.set_region_key(EncodeMemcomparable(pair.key()));
+  CO_ASSIGN_OR_RETURN(const auto route, co_await cluster.CallPd<pdpb::GetRegionResponse>(
+                                            "pdpb.PD/GetRegion", locate));
+  CO_RETURN_IF_ERROR(runtime.status());
+  const StoreNode* const leader = cluster_.StoreOf(StoreId(route.leader().store_id()));
+  if (leader == nullptr) co_return absl::UnavailableError("the table has no leader");
+  const std::string host = leader->host();
+  import_sstpb::SSTMeta& meta = *writes[0].mutable_meta();
+  meta.set_uuid(std::to_string(random_.Next()));
+  meta.set_api_version(kvrpcpb::V2);
+  meta.set_region_id(route.region().id());
+  *meta.mutable_region_epoch() = route.region().region_epoch();
+  Process& process = operator_->process();
+  const auto upload = OpenWholeStream<import_sstpb::WriteResponse>(
+      process, host, "import_sstpb.ImportSST/Write", writes);
+  for (int waits = 0; !upload->status.has_value() && waits < 100; ++waits) {
+    CO_RETURN_IF_ERROR(co_await runtime.Sleep(std::chrono::milliseconds(20)));
+  }
+  CO_RETURN_IF_ERROR(upload->status.value_or(absl::DeadlineExceededError("the upload stalls")));
+  import_sstpb::MultiIngestRequest ingest;
+  *ingest.mutable_ssts() = upload->responses.at(0).metas();
+  kvrpcpb::Context& context = *ingest.mutable_context();
+  context.set_api_version(kvrpcpb::V2);
+  context.set_region_id(meta.region_id());
+  *context.mutable_region_epoch() = meta.region_epoch();
+  *context.mutable_peer() = route.leader();
+  using Response = import_sstpb::IngestResponse;
+  CO_ASSIGN_OR_RETURN(
+      const Response response, co_await runtime.Await<absl::StatusOr<Response>>([&](auto done) {
+        rpc::CallUnary<Response>(&process.loop, process.pool.Get(host),
+                                 "import_sstpb.ImportSST/MultiIngest", ingest, {}, done);
+      }));
+  if (response.has_error()) co_return absl::UnavailableError(response.error().message());
+  has_index_ = true;
+  ++tallies_["imported index"].done;
   co_return absl::OkStatus();
 }
 
@@ -157,9 +211,9 @@ StatusTask TableClients::CheckLog(backup::Cluster& cluster, const backup::Archiv
       for (const backup::Row& row : read.rows) pairs.emplace_back(row.key, row.value);
     }
   }
-  if (pairs != Rows()) {
+  if (const Pairs all = Rows(/*with_index=*/true); pairs != all) {
     cluster_.violations().Add(
-        fmt::format("tables: the log has {} of {} rows", pairs.size(), Rows().size()));
+        fmt::format("tables: the log has {} of {} rows", pairs.size(), all.size()));
   }
   is_done_ = true;
   co_return absl::OkStatus();

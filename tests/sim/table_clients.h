@@ -1,6 +1,7 @@
 // A keyspace with the keys of a TiDB table, which one transaction writes while the cluster's log is
-// stopped. An operator then keeps disabling and enabling the keyspace, and restoring the table over
-// itself. None of that changes the rows, so a standby has all or none, and the log has all.
+// stopped. A bulk import adds its index. An operator then keeps disabling and enabling the
+// keyspace, and restoring the table over itself. None of that removes a row, so neither may a
+// standby or the log.
 //
 // Not thread-safe.
 #ifndef FLOTILLA_TESTS_SIM_TABLE_CLIENTS_H_
@@ -21,7 +22,7 @@ namespace flotilla::sim {
 class TableClients {
  public:
   static constexpr char kKeyspace[] = "tables";
-  static Pairs Rows();
+  static Pairs Rows(bool with_index);
 
   // Both must outlive it.
   TableClients(Cluster* cluster, testing::Tallies* tallies, client::ClientOptions library);
@@ -42,6 +43,7 @@ class TableClients {
   backup::StatusTask KeepLog(backup::Cluster& cluster, const backup::Archive& archive);
   backup::StatusTask Operate(backup::Cluster& cluster, const backup::Archive& archive);
   backup::StatusTask Create(backup::Cluster& cluster);
+  backup::StatusTask ImportIndex(backup::Cluster& cluster);
   backup::StatusTask ChangeState(backup::Cluster& cluster);
   backup::StatusTask Restore(backup::Cluster& cluster, const backup::Archive& archive);
   backup::StatusTask CheckLog(backup::Cluster& cluster, const backup::Archive& archive);
@@ -58,7 +60,9 @@ class TableClients {
   std::string last_failure_;
   int processes_ = 0;
   bool is_log_stopped_ = false;
-  bool has_rows_ = false;
+  // When the rows were committed. 0: they are not yet.
+  uint64_t written_at_ = 0;
+  bool has_index_ = false;
   bool is_finishing_ = false;
   bool is_done_ = false;
   // They come last, because their commands use the other members until they end.

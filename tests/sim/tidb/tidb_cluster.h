@@ -12,34 +12,13 @@
 #include <utility>
 #include <vector>
 
-#include "tests/sim/rpc/stream_end.h"
+#include "tests/sim/rpc/whole_stream.h"
 #include "tests/sim/scenarios/txn_cluster.h"
 #include "tests/store/tidb/plans.h"
 
 namespace flotilla::sim {
 
 namespace plans = store::tidb::plans;
-
-// The client of a stream: it sends all its requests, and collects the responses.
-template <typename Request, typename Response>
-struct WholeStream final : rpc::ClientStreamHandler {
-  std::unique_ptr<Message> NewIncoming() const override { return std::make_unique<Response>(); }
-  std::unique_ptr<Message> NewOutgoing() const override { return std::make_unique<Request>(); }
-  void OnIncoming(Message* message) override {
-    responses.push_back(*static_cast<Response*>(message));
-  }
-  bool FillNext(Message* message) override {
-    if (sent == requests.size()) return false;
-    message->CopyFrom(requests[sent++]);
-    return true;
-  }
-  void OnClosed(const absl::Status& closed) override { status = closed; }
-
-  std::vector<Request> requests;
-  size_t sent = 0;
-  std::vector<Response> responses;
-  std::optional<absl::Status> status;
-};
 
 class TidbClusterTest : public TxnClusterTest {
  protected:
@@ -82,11 +61,7 @@ class TidbClusterTest : public TxnClusterTest {
   }
   template <typename Response, typename Request>
   auto Open(const StoreNode& store, std::string_view method, std::vector<Request> requests) {
-    auto stream = std::make_shared<WholeStream<Request, Response>>();
-    stream->requests = std::move(requests);
-    const auto end = tidb_->loop.OpenStream(tidb_->pool.Get(store.host()), method, stream);
-    static_cast<StreamEnd&>(*end).HalfClose();
-    return stream;
+    return OpenWholeStream<Response>(*tidb_, store.host(), method, std::move(requests));
   }
 
   // The newest value in the store's engine, or kAbsent; asks no handler.
