@@ -48,7 +48,8 @@ TaskOr<v1::Fence> NewWriter(Cluster& target, const std::string& name) {
   co_return fence;
 }
 
-std::vector<std::string> KeysLeftOutOf(const v1::Contents& contents) {
+std::vector<std::string> KeysLeftOutOf(const v1::Contents& contents,
+                                       const v1::Contents& in_target) {
   std::vector<std::string> raw, left_out;
   for (const v1::KeySet& set : contents.sets()) {
     if (!HasFeed(set)) raw.push_back(set.keyspace().empty() ? "(plain keys)" : set.keyspace());
@@ -58,6 +59,13 @@ std::vector<std::string> KeysLeftOutOf(const v1::Contents& contents) {
                        NamesForRecord(raw));
   if (!contents.has_only() && !contents.left_out().empty()) {
     left_out.push_back(NamesForRecord({contents.left_out().begin(), contents.left_out().end()}));
+  }
+  std::set<std::string> own;
+  for (const v1::KeySet& set : in_target.sets()) own.insert(set.keyspace());
+  for (const v1::KeySet& set : contents.sets()) own.erase(set.keyspace());
+  if (!contents.has_only() && !own.empty()) {
+    left_out.push_back("keyspaces that only the standby has, and that keep their keys: " +
+                       NamesForRecord({own.begin(), own.end()}));
   }
   return left_out;
 }
@@ -119,6 +127,11 @@ class Mirrorer {
       copy.set_set(record_.sets(i));
       copy.set_position(record_.is_copying() ? 0 : record_.position());
       copy.set_reach(listed_at_);
+    }
+    if (options_.replaces && !record_.names_left_out()) {
+      const std::string reverse = NameOfMirror(target_.id(), options_.scope);
+      CO_ASSIGN_OR_RETURN(const v1::Mirror earlier, co_await LoadMirror(source_, reverse));
+      settings_.ReturnFrom(earlier);
     }
     settings_at_ = record_.position();
     record_.set_name(name);
@@ -240,7 +253,7 @@ class Mirrorer {
     if (std::exchange(settings_trouble_, report.trouble) != report.trouble &&
         !report.trouble.empty())
       runtime_.Notify(report.trouble);
-    std::vector<std::string> left_out = KeysLeftOutOf(contents);
+    std::vector<std::string> left_out = KeysLeftOutOf(contents, present);
     left_out.insert(left_out.end(), report.left_out.begin(), report.left_out.end());
     for (const std::string& text : left_out) {
       if (std::ranges::count(state_.left_out, text) == 0) runtime_.Notify("not mirrored: " + text);

@@ -16,6 +16,21 @@ namespace {
 // PD's answer is the same if the rights are unchanged and if the caller has lost its role.
 constexpr env::Duration kFullReadInterval = std::chrono::minutes(1);
 constexpr size_t kMaxRefusalBytes = 400;
+// The records of promoted mirrors have it, so it must not change.
+constexpr char kWithoutRights[] = "users, grants and revocations: ";
+
+// Marks what only the target has as the mirror's, so that it is deleted.
+void MarkAsMirrored(auth::v1::State& target, const auth::v1::State& source) {
+  std::set<std::string> shared;
+  for (const auth::v1::Principal& one : source.principals()) shared.insert(one.name());
+  for (auth::v1::Principal& one : *target.mutable_principals()) {
+    if (!shared.contains(one.name())) one.set_is_mirrored(true);
+  }
+  for (auth::v1::Issuer& one : *target.mutable_head()->mutable_issuers()) {
+    if (std::ranges::count(source.head().issuers(), one.name(), &auth::v1::Issuer::name) == 0)
+      one.set_is_mirrored(true);
+  }
+}
 
 auth::v1::State WithGrantsOn(const SettingsMirror::Keyspaces& keyspaces, auth::v1::State state) {
   const auto is_elsewhere = [&keyspaces](const auth::v1::Grant& grant) {
@@ -56,6 +71,14 @@ std::string NamesForRecord(const std::vector<std::string>& names) {
   return text;
 }
 
+void SettingsMirror::ReturnFrom(const v1::Mirror& earlier) {
+  const auto is_of_rights = [](const std::string& part) {
+    return part.starts_with(kWithoutRights);
+  };
+  replaces_all_ = earlier.is_promoted() && earlier.names_left_out() &&
+                  std::ranges::none_of(earlier.left_out(), is_of_rights);
+}
+
 TaskOr<SettingsMirror::Report> SettingsMirror::Follow(const Keyspaces& keyspaces,
                                                       const v1::Contents& present) {
   report_ = {};
@@ -70,6 +93,7 @@ TaskOr<SettingsMirror::Report> SettingsMirror::Follow(const Keyspaces& keyspaces
   CO_RETURN_IF_ERROR(Note("the quotas", status));
   status = co_await FollowStates(keyspaces, present);
   CO_RETURN_IF_ERROR(Note("the states of keyspaces", status));
+  replaces_all_ = false;
   co_return report_;
 }
 
@@ -108,9 +132,10 @@ StatusTask SettingsMirror::FollowRights(const Keyspaces& keyspaces) {
   if (version == 0 && !source_.is_withheld) co_return absl::OkStatus();
   CO_RETURN_IF_ERROR(co_await UpdateRights(*parts_.target, target_));
   if (const std::string why = WhyNoRights(); !why.empty()) {
-    report_.left_out.push_back("users, grants and revocations: " + why);
+    report_.left_out.push_back(kWithoutRights + why);
     co_return absl::OkStatus();
   }
+  if (replaces_all_) MarkAsMirrored(*target_.state, *source_.state);
   NameOwnPrincipals();
   std::vector<uint64_t> inputs = {version, target_.state->head().version()};
   for (const auto& [name, set] : keyspaces) inputs.push_back(set.keyspace_id());

@@ -34,6 +34,9 @@ class SettingsMirror {
   // `parts` must outlive it.
   explicit SettingsMirror(const SetMirror::Parts* parts) : parts_(*parts) {}
 
+  // This is the way back after the promotion of `earlier`. If that had copied the target's rights,
+  // the next round deletes those that the source has deleted since.
+  void ReturnFrom(const v1::Mirror& earlier);
   // `present` lists the target's keyspaces. It fails only during an outage, or when it is
   // cancelled. A refused change holds no other up.
   TaskOr<Report> Follow(const Keyspaces& keyspaces, const v1::Contents& present);
@@ -51,6 +54,8 @@ class SettingsMirror {
   const SetMirror::Parts& parts_;
   // Whether the target's cluster version lets a promotion shut these changes out.
   bool may_change_ = false;
+  // The target has no users, groups or issuers of its own.
+  bool replaces_all_ = false;
   ReadableRights source_;
   ReadableRights target_;
   env::Instant next_full_read_;

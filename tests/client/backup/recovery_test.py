@@ -118,6 +118,8 @@ class RightsTest(unittest.TestCase):
     def test_teams_keep_their_rights_and_what_was_taken_away_stays_so(self):
         site, standby = self.site, self.other
         revoked, deleted, demoted = (self.add_user(site, name) for name in ("revoked", "deleted", "demoted"))
+        site.cli("group", "create", "staff")
+        site.cli("keyspace", "create", "old")
         # The keyspace gets another id there.
         standby.cli("keyspace", "create", "unrelated")
         site.cli(*self.mirror, "--once")
@@ -131,6 +133,13 @@ class RightsTest(unittest.TestCase):
         self.assertIn("keep their rights: local\n", standby.run("mirror", "promote").stdout)
         self.assertEqual(self.reads(*users), [True] * 2 + [False] * 4)
         standby.cli(*ORDERS, "kv", "put", "k", "sent", variables=self.shop)
+
+        # The way back revives nothing that was deleted meanwhile, or names it.
+        standby.cli("group", "delete", "staff", "--yes")
+        standby.cli("keyspace", "delete", "old", "--yes", "--no-wait")
+        back = standby.cli("mirror", "--to", site.pd, "--replace", "--yes", "--once")
+        self.assertRegex(back["left_out"][-1], "keep their keys: old$")
+        self.assertNotIn("staff", site.run("group", "list").stdout)
 
     def test_a_grant_on_a_new_keyspace_does_not_open_the_copy_of_its_namesake(self):
         site = self.site
