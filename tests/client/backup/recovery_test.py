@@ -43,8 +43,12 @@ class KeysTest(unittest.TestCase):
         site.cli("keyspace", "create", "invoices")
         job.reach(site.now())
         self.assertEqual(standby.cli(*ORDERS, "kv", "get", "k")["value"], "paid")
-        said = [job.end(signal.SIGKILL)[1], standby.run("status", code=None).stdout]
+        job.process.send_signal(signal.SIGSTOP)
+        said = [standby.run("status", code=None).stdout]
         promoted = standby.cli("mirror", "promote")
+        site.cli("keyspace", "create", "late")
+        said.append(job.end(signal.SIGCONT)[1])
+        self.assertNotIn("late", standby.run("keyspace", "list").stdout)
         for text in *said, promoted["promoted"][0]["left_out"][0]:
             self.assertIn("no history: DEFAULT, orders, invoices", text)
         self.assertIn("placement rules", promoted["not_carried"])
