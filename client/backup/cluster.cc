@@ -22,6 +22,10 @@ using keyspacepb::KeyspaceMeta;
 // Unlike a disabled keyspace, it can never be used again.
 bool IsArchived(const KeyspaceMeta& keyspace) { return keyspace.state() >= keyspacepb::ARCHIVED; }
 
+absl::Status ArchivedError(const std::string& keyspace) {
+  return absl::FailedPreconditionError(fmt::format("the keyspace {} is archived", keyspace));
+}
+
 v1::Contents ContentsOf(const Scope& scope, bool has_keyspaces,
                         const std::vector<KeyspaceMeta>& keyspaces) {
   v1::Contents contents;
@@ -190,6 +194,9 @@ TaskOr<v1::Contents> Cluster::ListSets(const Scope& scope) {
   if (!only.empty() && std::ranges::count(keyspaces, only, &KeyspaceMeta::name) == 0) {
     co_return absl::NotFoundError(fmt::format("there is no keyspace {}", only));
   }
+  for (const KeyspaceMeta& keyspace : keyspaces) {
+    if (keyspace.name() == only && IsArchived(keyspace)) co_return ArchivedError(only);
+  }
   co_return ContentsOf(scope, has_keyspaces, keyspaces);
 }
 
@@ -223,10 +230,7 @@ TaskOr<ClusterKeys> Cluster::OpenByName(const v1::KeySet& set) {
   client::KeyCodec codec = set.transactional() ? client::KeyCodec::TxnV1() : client::KeyCodec::V1();
   if (!set.keyspace().empty()) {
     CO_ASSIGN_OR_RETURN(const KeyspaceMeta keyspace, co_await FindKeyspace(set.keyspace()));
-    if (IsArchived(keyspace)) {
-      co_return absl::FailedPreconditionError(
-          fmt::format("the keyspace {} is archived", set.keyspace()));
-    }
+    if (IsArchived(keyspace)) co_return ArchivedError(set.keyspace());
     CO_ASSIGN_OR_RETURN(codec, client::CodecOf(keyspace));
     if (set.transactional()) codec = client::KeyCodec::TxnV2(codec.keyspace());
   }

@@ -48,28 +48,6 @@ TaskOr<v1::Fence> NewWriter(Cluster& target, const std::string& name) {
   co_return fence;
 }
 
-std::vector<std::string> KeysLeftOutOf(const v1::Contents& contents,
-                                       const v1::Contents& in_target) {
-  std::vector<std::string> raw, left_out;
-  for (const v1::KeySet& set : contents.sets()) {
-    if (!HasFeed(set)) raw.push_back(set.keyspace().empty() ? "(plain keys)" : set.keyspace());
-  }
-  if (!raw.empty())
-    left_out.push_back("the raw keys of these keyspaces, which have no history: " +
-                       NamesForRecord(raw));
-  if (!contents.has_only() && !contents.left_out().empty()) {
-    left_out.push_back(NamesForRecord({contents.left_out().begin(), contents.left_out().end()}));
-  }
-  std::set<std::string> own;
-  for (const v1::KeySet& set : in_target.sets()) own.insert(set.keyspace());
-  for (const v1::KeySet& set : contents.sets()) own.erase(set.keyspace());
-  if (!contents.has_only() && !own.empty()) {
-    left_out.push_back("keyspaces that only the standby has, and that keep their keys: " +
-                       NamesForRecord({own.begin(), own.end()}));
-  }
-  return left_out;
-}
-
 class Mirrorer {
  public:
   Mirrorer(Cluster& source, Cluster& target, const MirrorOptions& options, MirrorState& state)
@@ -224,6 +202,25 @@ class Mirrorer {
     if (record_.left().empty()) co_return absl::OkStatus();
     CO_ASSIGN_OR_RETURN(const auto present, co_await ListSetsWithFeeds(target_, options_.scope));
     NameLeft(present);
+    if (contents.left_out().empty()) co_return absl::OkStatus();
+    co_return co_await DisableArchived(present);
+  }
+
+  // The source may have disabled and archived a keyspace between two listings.
+  StatusTask DisableArchived(const std::map<std::string, v1::KeySet>& in_target) {
+    for (const auto& entry : in_target) {
+      const v1::KeySet& set = entry.second;
+      if (set.is_disabled() ||
+          std::ranges::count(record_.left(), set.keyspace(), &v1::Mirror::Copy::set) == 0)
+        continue;
+      const auto original = co_await source_.FindKeyspace(set.keyspace());
+      if (absl::IsNotFound(original.status())) continue;
+      CO_RETURN_IF_ERROR(original.status());
+      if (original->state() < keyspacepb::ARCHIVED) continue;
+      // This fails after a promotion.
+      CO_RETURN_IF_ERROR(co_await Save());
+      CO_RETURN_IF_ERROR(co_await target_.SetDisabled(set.keyspace_id(), true));
+    }
     co_return absl::OkStatus();
   }
 

@@ -59,8 +59,7 @@ usage::v1::Quota WholeQuotaOf(const std::string& keyspace,
   return quota;
 }
 
-}  // namespace
-
+// "a, b, and 7 more". It is short enough for the mirror's record in PD.
 std::string NamesForRecord(const std::vector<std::string>& names) {
   constexpr size_t kMaxBytes = 4000;
   std::string text;
@@ -69,6 +68,30 @@ std::string NamesForRecord(const std::vector<std::string>& names) {
     text.append(i == 0 ? "" : ", ").append(names[i]);
   }
   return text;
+}
+
+}  // namespace
+
+std::vector<std::string> KeysLeftOutOf(const v1::Contents& contents,
+                                       const v1::Contents& in_target) {
+  std::vector<std::string> raw, left_out;
+  for (const v1::KeySet& set : contents.sets()) {
+    if (!HasFeed(set)) raw.push_back(set.keyspace().empty() ? "(plain keys)" : set.keyspace());
+  }
+  if (!raw.empty())
+    left_out.push_back("the raw keys of these keyspaces, which have no history: " +
+                       NamesForRecord(raw));
+  if (!contents.has_only() && !contents.left_out().empty()) {
+    left_out.push_back(NamesForRecord({contents.left_out().begin(), contents.left_out().end()}));
+  }
+  std::set<std::string> own;
+  for (const v1::KeySet& set : in_target.sets()) own.insert(set.keyspace());
+  for (const v1::KeySet& set : contents.sets()) own.erase(set.keyspace());
+  if (!contents.has_only() && !own.empty()) {
+    left_out.push_back("keyspaces that only the standby has, and that keep their keys: " +
+                       NamesForRecord({own.begin(), own.end()}));
+  }
+  return left_out;
 }
 
 void SettingsMirror::ReturnFrom(const v1::Mirror& earlier) {

@@ -16,8 +16,8 @@
 
 namespace flotilla::backup {
 
-// "a, b, and 7 more". It is short enough for the mirror's record in PD.
-std::string NamesForRecord(const std::vector<std::string>& names);
+// The keys in which the standby differs from the source's `contents`, as phrases for v1::Mirror.
+std::vector<std::string> KeysLeftOutOf(const v1::Contents& contents, const v1::Contents& in_target);
 
 class SettingsMirror {
  public:

@@ -170,7 +170,8 @@ std::vector<std::string> LeftKeyspacesOf(const backup::v1::Mirror& mirror) {
 std::vector<std::string> LeftOutBy(const backup::v1::Mirror& mirror) {
   if (mirror.names_left_out()) return {mirror.left_out().begin(), mirror.left_out().end()};
   return {
-      "raw keys without history, users, grants, revocations and quotas: the mirror has only just "
+      "raw keys without history, disabled keyspaces, users, grants, revocations and quotas: the "
+      "mirror has only just "
       "begun, or is older than release 0.5.0"};
 }
 

@@ -53,6 +53,16 @@ class KeysTest(unittest.TestCase):
             self.assertIn("no history: DEFAULT, orders, invoices", text)
         self.assertIn("placement rules", promoted["not_carried"])
 
+    def test_the_copy_of_an_archived_keyspace_is_disabled(self):
+        self.site.cli("keyspace", "create", "orders")
+        self.site.cli(*self.mirror, "--once")
+        for state in "DISABLED", "ARCHIVED":
+            set_state(self.site, state)
+        self.assertIn("keyspace orders, which is archived", self.site.cli(*self.mirror, "--once")["left_out"])
+        self.assertIn("not enabled", self.other.cli(*ORDERS, "kv", "get", "k", code=1))
+        self.assertIn("is archived", self.site.cli(*self.mirror, "--once", "--keyspace", "orders", code=1))
+        self.assertEqual(len(self.other.cli("mirror", "promote")["promoted"]), 1)
+
     def test_a_log_has_a_disabled_keyspace_and_lists_its_gap(self):
         site, folder = self.site, self.site.directory / "log"
 
