@@ -169,6 +169,15 @@ class ListBackupsCommand final : public ArchiveCommand {
     return result;
   }
 
+  // REQUIRES: `missing` are the log's first missing segments.
+  static backup::Log PartBefore(const backup::v1::Gap& missing, backup::Log log) {
+    const auto last = std::ranges::adjacent_find(
+        log.segments, [](const auto& a, const auto& b) { return a.number + 1 != b.number; });
+    log.segments.erase(last + 1, log.segments.end());
+    log.last.set_resolved(missing.first() - 1);
+    return log;
+  }
+
   static void AddGaps(const backup::Gaps& gaps, const backup::Reach& reach, Json& log,
                       std::string& text) {
     log["gaps"] = Json::array();
@@ -207,9 +216,17 @@ class ListBackupsCommand final : public ArchiveCommand {
     for (const backup::Log& log : logs.value_or(std::vector<backup::Log>())) {
       Json json{{"name", log.last.log()}};
       toolkit::AddUint64(json, "cluster_id", log.last.cluster_id());
-      const absl::StatusOr<backup::Reach> found = backup::ReachOf(archive, log, backups);
+      absl::StatusOr<backup::Reach> found = backup::ReachOf(archive, log, backups);
+      const absl::StatusOr<backup::Gaps> gaps = backup::ListGaps(archive, log);
+      absl::Status damage = log.damage;
+      damage.Update(gaps.status());
+      if (found.ok() && !found->has_value() && gaps.ok() && !gaps->missing.empty()) {
+        damage.Update(archive.Damaged(log.last.log(), "segments are missing; make a new backup"));
+        found = backup::ReachOf(archive, PartBefore(gaps->missing.front(), log), backups);
+      }
+      if (!damage.ok()) json["error"] = std::string(damage.message());
       if (archive.cipher()) complain(archive.CheckKey(log.last.log(), log.last.key_id()));
-      complain(log.damage);
+      complain(damage);
       complain(found.status());
       result.text += log.last.log();
       if (names_clusters) result.text += fmt::format(" of cluster {}", log.last.cluster_id());
@@ -223,8 +240,6 @@ class ListBackupsCommand final : public ArchiveCommand {
       } else {
         result.text += " has no backup to continue\n";
       }
-      const absl::StatusOr<backup::Gaps> gaps = backup::ListGaps(archive, log);
-      complain(gaps.status());
       if (gaps.ok()) AddGaps(*gaps, found.value_or(std::nullopt), json, result.text);
       result.json["logs"].push_back(std::move(json));
     }

@@ -14,6 +14,7 @@ from harness import await_that, main  # noqa: E402
 from sites import TXN, Job, Site  # noqa: E402
 
 ORDERS = ["--keyspace", "orders", *TXN]
+MISMATCH = 8
 
 
 def set_state(site, state):
@@ -84,6 +85,11 @@ class KeysTest(unittest.TestCase):
         self.assertIn("not enabled", self.other.cli(*ORDERS, "kv", "get", "k", code=1))
         set_state(self.other, "ENABLED")
         self.assertEqual(self.other.cli(*ORDERS, "kv", "get", "k")["value"], "paid")
+
+        sorted(folder.glob("log-*/*.changes"))[-2].unlink()
+        [log] = json.loads(site.run("--json", "backup", "list", folder, code=MISMATCH).stdout)["logs"]
+        self.assertIn("segments are missing", log["error"])
+        self.assertEqual(int(log["to_timestamp"]) + 1, int(log["gaps"][0]["from_timestamp"]))
 
     def test_a_quota_follows_and_does_not_stop_the_mirror(self):
         site, standby = self.site, self.other
