@@ -15,7 +15,7 @@ namespace flotilla::backup {
 
 struct MirrorOptions {
   Scope scope;
-  // The target's keys are deleted where the mirror begins, or has lost changes.
+  // The target's keys are deleted where the mirror begins, or has lost changes before this call.
   bool replaces = false;
   // Several commits of the source become one of the target, up to this size.
   size_t batch_bytes = 2 << 20;

@@ -62,7 +62,9 @@ client::internal::Detached SetMirror::Run() {
     const absl::Status ended = co_await Follow();
     copied_at_ = UINT64_MAX;
     if (!status().ok()) break;
-    if (client::IsSnapshotTooOld(ended) && (parts_.options->replaces || is_copying())) {
+    // After a later loss, such as a recovery of the source, the target may have the only copy.
+    const bool may_replace = parts_.options->replaces && !has_advanced_;
+    if (client::IsSnapshotTooOld(ended) && (may_replace || is_copying())) {
       if (copy_.has_value()) copy_->set_position(0);
     } else if (IsOutage(ended)) {
       runtime_.Notify(
@@ -189,6 +191,7 @@ StatusTask SetMirror::Apply(feed::Batch& batch, ChangeWriter& writer) {
   if (batch.resolved < std::max(last_, hold_)) co_return co_await writer.Spill();
   CO_RETURN_IF_ERROR(co_await Flush(writer));
   const bool was_copying = is_copying();
+  has_advanced_ |= batch.resolved > copy_->position();
   if (batch.resolved > copy_->position() && !std::exchange(trouble_, absl::OkStatus()).ok()) {
     runtime_.Notify(fmt::format("the {} are mirrored again", NameOf(set_)));
   }

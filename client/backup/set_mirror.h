@@ -91,6 +91,8 @@ class SetMirror {
   absl::Status trouble_;
   absl::Status stop_;
   bool is_running_ = false;
+  // This process has moved the position.
+  bool has_advanced_ = false;
 };
 
 }  // namespace flotilla::backup

@@ -4,6 +4,7 @@ import contextlib
 import http.client
 import pathlib
 import shutil
+import signal
 import sys
 import unittest
 
@@ -76,7 +77,8 @@ class WatchersTest(unittest.TestCase):
         site.cli("keyspace", "create", "events", "--history")
         site.cli(*TXN, "kv", "put", "k", "1")
         mirror = ["mirror", "--to", standby.pd, "--once"]
-        site.cli(*mirror)
+        replacing = Job(site, self.addCleanup, *mirror[:-1], "--replace", "--yes")
+        replacing.reach(site.now())
         log = Job(site, self.addCleanup, "backup", "log", site.directory / "b")
         first = log.reach(site.now())["log"]
         last = revision(site)
@@ -88,8 +90,13 @@ class WatchersTest(unittest.TestCase):
         for keys in TXN, EVENTS, PLAIN:
             self.assertIn("flotilla recover", resume(site, keys, last, code=1))
         self.assertNotEqual(log.reach(site.now())["log"], first)
+        site.cli(*TXN, "kv", "delete", "k")
+        await_that("the mirror reports the loss", lambda: "lost changes" in standby.run("status", code=None).stdout)
+        replacing.end(signal.SIGKILL)
         self.assertIn("lost changes", site.cli(*mirror, code=1))
         standby.cli(*TXN, "kv", "get", "k")
+        site.cli(*mirror, "--replace", "--yes")
+        self.assertEqual(standby.checksum(*TXN)[0], 0)
 
     def test_a_keyspace_that_a_recovery_of_pd_may_have_lost(self):
         site = self.enterContext(Site(pds=3))
