@@ -106,7 +106,8 @@ v1::ExportRequest ClusterKeys::NewSum(uint64_t timestamp, uint64_t max_bytes) co
 StatusTask ClusterKeys::Export(const std::vector<KeyRange>& ranges, uint64_t timestamp,
                                size_t concurrency,
                                const OnPiece<v1::ExportResponse>& on_piece) const {
-  const v1::ExportRequest request = NewExport(has_versions() ? timestamp : 0, kPieceBytes);
+  v1::ExportRequest request = NewExport(has_versions() ? timestamp : 0, kPieceBytes);
+  if (!is_transactional()) request.set_begun_at(timestamp);
   const client::StreamOptions options{.concurrency = concurrency,
                                       .read_from = client::ReadFrom::kFollower};
   co_return co_await Walk<&StoreConnection::Export>(ranges, request, options, on_piece);
@@ -167,8 +168,6 @@ StatusTask ClusterKeys::ChangeFences(const std::vector<KeyRange>& ranges,
   request.set_seen(seen);
   if (wanted.has_value()) *request.mutable_wanted() = *wanted;
   request.set_is_for_region(is_for_regions_);
-  if (wanted.has_value() && !has_versions() && !is_for_regions_)
-    request.mutable_wanted()->clear_cleared_ts();
   request.set_transactional(is_transactional());
   co_return co_await Walk<&StoreConnection::ChangeFence>(ranges, request, kSmallPieces, on_piece);
 }

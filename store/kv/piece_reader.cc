@@ -128,23 +128,19 @@ absl::Status PieceReader::Prepare(const Call& call, const Ranges& ranges, TxnRea
   return txn_->SetScanRanges(*call.context, ranges[0].start_key(), ranges[0].end_key(), read);
 }
 
-std::unique_ptr<RangeJob> PieceReader::Open(const Call& call, RegionSnapshot& snapshot,
-                                            const std::vector<KeyRange>& ranges) const {
-  return std::make_unique<Job>(store_, call, snapshot, ranges);
-}
-
-absl::StatusOr<std::unique_ptr<RangeJob>> PieceReader::OpenAtVersion(
+absl::StatusOr<std::unique_ptr<RangeJob>> PieceReader::Open(
     const Call& call, RegionSnapshot& snapshot, const std::vector<KeyRange>& ranges) const {
-  for (size_t i = 0; i < ranges.size() && !call.is_raw && call.on_dropped_table; ++i) {
-    ASSIGN_OR_RETURN(const Erasures erasures, snapshot.ErasuresAfter(ranges[i], call.version));
+  for (size_t i = 0; i < ranges.size() && call.begun_at != 0; ++i) {
+    ASSIGN_OR_RETURN(const Erasures erasures, snapshot.ErasuresAfter(ranges[i], call.begun_at));
     for (const Erasure& erasure : erasures) {
+      if (erasure.kind == Erasure::Kind::kValues) continue;
       if (erasure.kind != Erasure::Kind::kDestroyed || !backup::IsOfTidbTables(erasure.range)) {
-        return txn::CheckNotErased(call.version, erasure.timestamp);
+        return txn::CheckNotErased(call.begun_at, erasure.timestamp);
       }
       call.on_dropped_table();
     }
   }
-  return Open(call, snapshot, ranges);
+  return std::make_unique<Job>(store_, call, snapshot, ranges);
 }
 
 }  // namespace flotilla::store

@@ -57,14 +57,14 @@ class PieceReader {
     bool is_raw;
     // If it is set, the piece passes the tables that TiDB has dropped, and reports that.
     std::function<void()> on_dropped_table = nullptr;
+    // If it is set, the piece fails after a later erasure, except for a client's raw DeleteRange.
+    uint64_t begun_at = 0;
   };
 
   absl::StatusOr<std::vector<KeyRange>> RawRangesOf(const Call& call, const Ranges& ranges) const;
   absl::Status Prepare(const Call& call, const Ranges& ranges, TxnRead& read);
-  std::unique_ptr<RangeJob> Open(const Call& call, RegionSnapshot& snapshot,
-                                 const std::vector<KeyRange>& ranges) const;
-  absl::StatusOr<std::unique_ptr<RangeJob>> OpenAtVersion(
-      const Call& call, RegionSnapshot& snapshot, const std::vector<KeyRange>& ranges) const;
+  absl::StatusOr<std::unique_ptr<RangeJob>> Open(const Call& call, RegionSnapshot& snapshot,
+                                                 const std::vector<KeyRange>& ranges) const;
 
   const KvDependencies store_;
   TxnApi* txn_ = nullptr;
@@ -85,13 +85,14 @@ void PieceReader::Read(const Request& request, Response* response, rpc::Done don
                  store_.codec->HasHistory(request.ranges(0).start_key()))};
   if constexpr (requires { response->lacks_dropped_table(); }) {
     call.on_dropped_table = [response] { response->set_lacks_dropped_table(true); };
+    call.begun_at = call.is_raw ? request.begun_at() : call.version;
   }
   if (call.version != 0) {
     return txn_->Read(
         request, response, std::move(done),
         [&](TxnRead& read) { return Prepare(call, request.ranges(), read); },
         [this, call](const TxnRead& read, RegionSnapshot& snapshot) {
-          return OpenAtVersion(call, snapshot, read.ranges);
+          return Open(call, snapshot, read.ranges);
         });
   }
   const absl::StatusOr<std::vector<KeyRange>> ranges = RawRangesOf(call, request.ranges());

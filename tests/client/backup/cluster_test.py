@@ -358,6 +358,15 @@ class BackupTest(BackupCase):
         self.cli("restore", self.bucket, *keys, "--as", "resumed")
         self.assertEqual(self.cli("--keyspace", "resumed", "--transactional", "kv", "get", "k")["value"], "then")
 
+    def test_a_backup_does_not_continue_after_a_restore_of_only_raw_keys(self):
+        keys = self.keyspace()
+        self.cli("backup", "create", self.folder, *keys)
+        self.interrupt("PUT", signal.SIGKILL, "backup", "create", self.bucket, *keys)
+        self.cli(*keys, "kv", "delete", "--prefix", "k/")
+        self.cli("restore", self.folder, *keys, "--prefix", "k/")
+        self.assertIn("has replaced these keys", self.cli("backup", "create", self.bucket, "--resume", code=1))
+        self.cli("backup", "delete", self.bucket, self.cli("backup", "list", self.bucket)["backups"][0]["id"], "--yes")
+
     def test_a_backup_does_not_continue_after_its_keys_were_replaced(self):
         keys = self.keyspace()
         self.cli(*keys, "--transactional", "kv", "put", "k", "v")
