@@ -68,7 +68,8 @@ class Restorer {
     co_return restored_;
   }
 
-  TaskOr<bool> Cancel() {
+  // If a `successor` will be restored instead, the sets that it writes stay fenced.
+  TaskOr<bool> Cancel(const Original* successor) {
     CO_RETURN_IF_ERROR(ChooseTargets());
     CO_RETURN_IF_ERROR(co_await OpenTargets());
     if (fences_.HasOnly(Fence::NONE)) {
@@ -79,7 +80,15 @@ class Restorer {
           "all rows are restored; run it without --cancel to end it");
     }
     const bool has_cleared = fences_.HasCleared();
-    CO_RETURN_IF_ERROR(co_await fences_.Cancel());
+    if (has_cleared && successor != nullptr) {
+      CO_RETURN_IF_ERROR(co_await fences_.Set(Fence::CLEARING, Fence::WRITING, Fence::COMPLETE));
+      for (const v1::KeySet& set : successor->manifest.contents.sets()) {
+        if (IsLeftAlone(set)) continue;
+        std::erase_if(targets_,
+                      [&](const Target& one) { return NameOf(*one.source) == NameOf(set); });
+      }
+    }
+    if (!targets_.empty()) CO_RETURN_IF_ERROR(co_await fences_.Cancel());
     co_return has_cleared;
   }
 
@@ -88,6 +97,11 @@ class Restorer {
 
  private:
   using Step = std::function<StatusTask(size_t)>;
+
+  // It has no rows to write or to replace.
+  bool IsLeftAlone(const v1::KeySet& set) const {
+    return !options_.replaces && SumsOf(set).rows() == 0;
+  }
 
   absl::Status ChooseTargets() {
     const Manifest& manifest = original_.manifest;
@@ -109,10 +123,7 @@ class Restorer {
     for (const v1::KeySet& set : sets_) {
       CO_RETURN_IF_ERROR(co_await cluster_.PrepareKeyspace(set, /*creates=*/false));
     }
-    // Without rows to write or to replace, a set is left alone.
-    std::erase_if(targets_, [this](const Target& target) {
-      return !options_.replaces && SumsOf(*target.source).rows() == 0;
-    });
+    std::erase_if(targets_, [this](const Target& target) { return IsLeftAlone(*target.source); });
     for (Target& target : targets_) {
       absl::StatusOr<ClusterKeys> keys = co_await cluster_.OpenByName(target.set);
       target.is_absent = absl::IsNotFound(keys.status());
@@ -356,14 +367,15 @@ TaskOr<Restored> Restore(Cluster& cluster, Original& original, const RestoreOpti
     if (!restorer.has_met_damage() || !original.from_older_backup) co_return restored;
     absl::StatusOr<Original> older = co_await original.from_older_backup();
     if (!older.ok()) co_return restored;
-    // The older backup may have other sets of keys, so it does not continue with these fences.
-    const absl::StatusOr<bool> cancelled = co_await CancelRestore(cluster, original, options);
+    Restorer canceller(cluster, original, options, progress);
+    const absl::StatusOr<bool> cancelled = co_await canceller.Cancel(&*older);
     if (!cancelled.ok() && !absl::IsNotFound(cancelled.status())) co_return restored;
     cluster.runtime().Notify(fmt::format("{}; restoring from backup {} and more of the log instead",
                                          FromAbsl(restored.status().message()),
                                          older->manifest.summary.id()));
     original = *std::move(older);
     progress = Progress();
+    if (cancelled.value_or(false)) progress.backup_id = original.manifest.summary.id();
   }
 }
 
@@ -371,7 +383,7 @@ TaskOr<bool> CancelRestore(Cluster& cluster, const Original& original,
                            const RestoreOptions& options) {
   Progress progress;
   Restorer restorer(cluster, original, options, progress);
-  co_return co_await restorer.Cancel();
+  co_return co_await restorer.Cancel(/*successor=*/nullptr);
 }
 
 }  // namespace flotilla::backup

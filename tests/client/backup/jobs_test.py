@@ -190,6 +190,16 @@ class JobsTest(unittest.TestCase):
                 self.assertLess(site.cli("restore", folder, "--at", "latest", *only, "--as", "older", *how)["id"], newest)
                 self.assertEqual(site.checksum("--keyspace", "older", *TXN), site.checksum(*only, *TXN))
 
+        with self.subTest("the keys stay closed between the two backups"):
+            older, = set(folder.glob("*/*.rows")) - {rows}
+            hidden = older.rename(site.directory / "hidden")
+            restore = ["restore", folder, "--at", "latest", *only, "--as", "closed"]
+            self.assertNotEqual(site.run(*restore, code=None).returncode, 0)
+            self.assertIn("is being restored", site.cli("--keyspace", "closed", *TXN, "kv", "scan", code=1))
+            hidden.rename(older)
+            site.cli(*restore)
+            self.assertEqual(site.checksum("--keyspace", "closed", *TXN), site.checksum(*only, *TXN))
+
     def test_a_time_is_exact_to_the_millisecond(self):
         site, folder, only = self.site, self.site.directory / "exact", ["--keyspace", "exact"]
         site.cli("keyspace", "create", "exact")
