@@ -59,6 +59,8 @@ class ClusterFeed {
   void CatchUpWith(uint64_t timestamp);
   // All changes up to it have been passed on.
   uint64_t resolved() const;
+  // When the sets were listed last. At first it is the options' `after`.
+  uint64_t listed_at() const { return options_.after; }
   const std::map<std::string, Followed>& sets() const { return sets_; }
 
  private:

@@ -22,6 +22,8 @@ namespace {
 
 constexpr env::Duration kSegmentInterval = std::chrono::seconds(3);
 constexpr env::Duration kBackupCheckInterval = std::chrono::seconds(10);
+// Even a running log may lack a keyspace's last seconds, so shorter pauses are not recorded.
+constexpr std::chrono::milliseconds kLongestListingPause{5000};
 constexpr size_t kSegmentBytes = 8 * kMiB;
 
 class LogWriter {
@@ -43,6 +45,8 @@ class LogWriter {
     const feed::Options options{
         .after = header_.after(), .by_commit = false, .progress_interval = std::chrono::seconds(2)};
     feeds_.emplace(&cluster_, scope_, options, std::bind_front(&LogWriter::Add, this));
+    listed_at_ = header_.after();
+    was_stopped_ = continues;
     if (!continues) {
       CO_RETURN_IF_ERROR(co_await feeds_->Poll());
       CO_RETURN_IF_ERROR(co_await SavePosition(header_.after()));
@@ -73,6 +77,7 @@ class LogWriter {
         feeds_->CatchUpWith(end);
       }
       CO_RETURN_IF_ERROR(co_await feeds_->Poll());
+      NoteListing();
       // A segment without the set follows at once, and shows the interruption if it returns.
       const bool has_lost_set = std::ranges::any_of(changes_, is_gone);
       if (has_lost_set) CO_RETURN_IF_ERROR(co_await Flush());
@@ -226,9 +231,22 @@ class LogWriter {
     }
   }
 
+  void NoteListing() {
+    const uint64_t before = std::exchange(listed_at_, feeds_->listed_at());
+    if (before == listed_at_ || scope_.keyspace.has_value()) return;
+    const bool is_late = listed_at_ - before > client::TimestampAt(kLongestListingPause);
+    if (!std::exchange(was_stopped_, false) && !is_late) return;
+    if (unlisted_.first() == 0) unlisted_.set_first(before + 1);
+    unlisted_.set_last(listed_at_);
+    // A replay then reads this segment also if its backup is from within that time.
+    header_.set_newest(std::max(header_.newest(), listed_at_));
+  }
+
   Segment TakeSegment() {
     NoteSets();
+    NoteListing();
     Segment segment;
+    if (unlisted_.first() != 0) segment.body.mutable_unlisted()->Swap(&unlisted_);
     if (scope_.keyspace.has_value()) segment.body.set_only(*scope_.keyspace);
     for (auto& [id, changes] : std::exchange(changes_, {})) {
       header_.set_newest(std::max(header_.newest(), changes.resolved()));
@@ -280,7 +298,11 @@ class LogWriter {
   // A backup that the log continues.
   std::string backup_id_;
   env::Instant next_backup_check_;
+  uint64_t listed_at_ = 0;
+  // This process continues a log, and has not listed the keyspaces yet.
+  bool was_stopped_ = false;
   // These describe the next segment.
+  v1::Gap unlisted_;
   v1::SegmentHeader header_;
   std::map<std::string, v1::SegmentBody::Changes> changes_;
   size_t bytes_ = 0;

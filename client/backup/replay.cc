@@ -57,6 +57,8 @@ class Replayer {
 
   // From the newest segment back.
   absl::Status Add(Segment& segment) {
+    const v1::Gap& unlisted = segment.body.unlisted();
+    if (unlisted.first() <= timestamp_ && timestamp_ < unlisted.last()) unlisted_ = unlisted;
     for (v1::SegmentBody::Changes& changes : *segment.body.mutable_sets()) {
       if (!IsChosen(changes.set())) continue;
       Replayed& replayed = Find(changes.set());
@@ -111,6 +113,14 @@ class Replayer {
       manifest.contents.add_left_out(fmt::format(
           "the raw keys of these keyspaces have no history, and backup {} has none of them: {}",
           base_.summary.id(), fmt::join(unlogged, ", ")));
+    }
+    const auto is_backed_up = [](const Replayed* one) { return one->base != nullptr; };
+    if (unlisted_.last() != 0 &&
+        (!options_.keyspace || std::ranges::none_of(by_age, is_backed_up))) {
+      manifest.contents.add_left_out(
+          fmt::format("the log was interrupted from {} to {}, and lacks any keyspace that was both "
+                      "created and deleted then",
+                      TimestampText(unlisted_.first()), TimestampText(unlisted_.last())));
     }
     return manifest;
   }
@@ -287,6 +297,8 @@ class Replayer {
   const uint64_t timestamp_;
   const RestoreOptions options_;
   const std::unique_ptr<ChangedKeys> keys_;
+  // It is set if the timestamp lies within it.
+  v1::Gap unlisted_;
   // By IdOf.
   std::map<std::string, Replayed> sets_;
 };

@@ -78,7 +78,13 @@ class KeysTest(unittest.TestCase):
         site.cli(*TXN, "kv", "put", "erased", "1")
         within_gap = site.now()
         site.cli("restore", folder, "--keyspace", "DEFAULT", "--prefix", "erased", "--replace", "--yes")
+        site.cli("keyspace", "create", "brief")
+        while_stopped = site.now()
+        site.cli("keyspace", "delete", "brief", "--yes", "--no-wait")
         run_log()
+        for at, is_named in (while_stopped, True), ("latest", False):
+            restored = site.run("restore", folder, "--at", at, "--replace", "--yes")
+            self.assertEqual("both created and deleted" in restored.stdout, is_named, restored.stdout)
         [gap] = site.cli("backup", "list", folder)["logs"][0]["gaps"]
         self.assertIn(within_gap, range(int(gap["from_timestamp"]), int(gap["to_timestamp"])))
         self.assertIn("orders was disabled", self.other.cli("restore", folder, "--at", "latest")["warnings"][0])
