@@ -183,9 +183,9 @@ absl::StatusOr<uint64_t> UnbrokenSince(const Archive& archive, const Log& log) {
 StatusTask VisitSegments(Runtime& runtime, const Archive& archive, const Log& log,
                          uint64_t backup_timestamp, uint64_t until,
                          const std::function<absl::Status(Segment&)>& visit) {
-  // What the next segment that is read must reach, and its number if that is known.
+  // What the next segment that is read must reach, and its number and writer if they are known.
   uint64_t reach = until;
-  std::optional<uint64_t> number;
+  std::optional<uint64_t> number, writer;
   const auto missing = [&] {
     return archive.Damaged(log.last.log(),
                            fmt::format("the segment that reaches timestamp {} is missing", reach));
@@ -200,10 +200,15 @@ StatusTask VisitSegments(Runtime& runtime, const Archive& archive, const Log& lo
     if (header.resolved() < reach || header.number() != number.value_or(header.number())) {
       return missing();
     }
+    if (header.writer() != writer.value_or(header.writer())) {
+      return archive.Damaged(PathOf(name), "a second process has overwritten it");
+    }
     if (header.newest() <= backup_timestamp) return false;
     RETURN_IF_ERROR(visit(segment));
     reach = header.after();
     number = header.number() - 1;
+    writer.reset();
+    if (header.writer_since() < header.number()) writer = header.writer();
     return header.number() > 0;
   };
   const auto is_before = [until](const SegmentName& one) { return one.after < until; };

@@ -42,6 +42,8 @@ class LogWriter {
       CO_ASSIGN_OR_RETURN(continues, co_await Continue());
     }
     if (!continues) CO_RETURN_IF_ERROR(co_await Begin());
+    header_.set_writer(runtime_.RandomNumber());
+    header_.set_writer_since(header_.number());
     const feed::Options options{
         .after = header_.after(), .by_commit = false, .progress_interval = std::chrono::seconds(2)};
     feeds_.emplace(&cluster_, scope_, options, std::bind_front(&LogWriter::Add, this));
@@ -272,17 +274,32 @@ class LogWriter {
     co_return absl::OkStatus();
   }
 
+  absl::Status Superseded() const {
+    return absl::FailedPreconditionError(
+        fmt::format("another process continues {}, so this one ends", header_.log()));
+  }
+
+  // Without conditional writes, two processes can both succeed in writing a segment. Only the one
+  // whose file has remained may go on.
+  StatusTask CheckPrevious() {
+    // To read large ones back would double the traffic of a busy log.
+    if (previous_.bytes == 0 || previous_.bytes > kMiB) co_return absl::OkStatus();
+    const absl::StatusOr<Segment> stored =
+        co_await runtime_.Offload([this] { return ReadSegment(archive_, previous_); });
+    if (stored.ok() && stored->header.writer() != header_.writer()) co_return Superseded();
+    co_return absl::OkStatus();
+  }
+
   StatusTask Write(const Segment& segment) {
+    CO_RETURN_IF_ERROR(co_await CheckPrevious());
     const std::string bytes =
         co_await runtime_.Offload([&] { return EncodeSegment(segment, archive_.cipher()); });
+    previous_ = {header_.log(), header_.number(), header_.after(), bytes.size()};
     while (true) {
       // The location has paused between its own attempts.
       const absl::Status status =
           co_await runtime_.Offload([&] { return WriteSegment(archive_, segment.header, bytes); });
-      if (absl::IsAlreadyExists(status)) {
-        co_return absl::FailedPreconditionError(
-            fmt::format("another process continues {}, so this one ends", header_.log()));
-      }
+      if (absl::IsAlreadyExists(status)) co_return Superseded();
       if (!absl::IsUnavailable(status)) co_return status;
       runtime_.Notify(fmt::format("waiting for the location: {}", FromAbsl(status.message())));
       CO_RETURN_IF_ERROR(runtime_.status());
@@ -298,6 +315,7 @@ class LogWriter {
   // A backup that the log continues.
   std::string backup_id_;
   env::Instant next_backup_check_;
+  SegmentName previous_;
   uint64_t listed_at_ = 0;
   // This process continues a log, and has not listed the keyspaces yet.
   bool was_stopped_ = false;

@@ -91,6 +91,18 @@ TEST_F(LogTest, Failure19ALogReachesOnlyAsFarAsItsSegmentsAreComplete) {
   }
 }
 
+TEST_F(LogTest, ASegmentThatASecondProcessHasOverwrittenIsDamage) {
+  WriteSample();
+  next_.set_writer(7);
+  next_.set_writer_since(next_.number());
+  Append(40);
+  EXPECT_EQ(KeysAt(40).status(), absl::OkStatus());
+  next_.set_writer(0);
+  next_.set_writer_since(0);
+  Append(50);
+  EXPECT_TRUE(absl::IsDataLoss(KeysAt(50).status())) << At(50);
+}
+
 TEST_F(LogTest, Failure20ASegmentIsNeverOverwritten) {
   WriteSample();
   const Segment rival = Next(45, {});

@@ -82,6 +82,21 @@ class S3Test(unittest.TestCase):
         self.assertIn("another process continues", self.cli("backup", "log", LOCATION, code=1))
         self.assertEqual(self.s3.files[taken[0]], b"of another process")
 
+    def test_of_two_logs_that_write_the_same_segment_the_overwritten_one_ends(self):
+        self.s3.conditions = "ignored"
+        arrived, both, writes = threading.Event(), threading.Barrier(2), itertools.count()
+
+        def collide(method, path):
+            if method == "PUT" and "/0000000001-" in path and next(writes) < 2:
+                arrived.set()
+                both.wait(PATIENCE)
+        self.s3.fault = collide
+        logs = [self.start("backup", "log", LOCATION)]
+        self.assertTrue(arrived.wait(PATIENCE))
+        logs.append(self.start("backup", "log", LOCATION))
+        ended, = await_that("one of them ends", lambda: [log for log in logs if log.poll() is not None])
+        self.assertIn("another process continues", ended.stderr.read())
+
     def test_a_backup_waits_while_the_service_asks_it_to_slow_down(self):
         refusals = iter([503] * 8)
         self.s3.fault = lambda method, path: next(refusals, None) if path.endswith(".rows") else None
