@@ -33,6 +33,8 @@ struct CommitPlan {
   std::vector<const WriteBuffer::Expectation*> expected = {};
   // No other transaction may have committed there since the start.
   std::vector<KeyRange> unchanged = {};
+  // The expected values must be from before the start.
+  bool expects_revisions = false;
 };
 
 struct PrewriteOptions {

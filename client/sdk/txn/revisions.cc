@@ -37,4 +37,6 @@ absl::Status ExpectUnchanged(Transaction& txn, const KeyRange& range) {
   return session.ExpectUnchanged(session.services()->codec().ToRequestRange(range));
 }
 
+void ExpectRevisionsToo(Transaction& txn) { txn.handle()->session->ExpectRevisionsToo(); }
+
 }  // namespace flotilla::client::txn

@@ -149,6 +149,11 @@ absl::Status Session::ExpectUnchanged(KeyRange range) {
   return absl::OkStatus();
 }
 
+void Session::ExpectRevisionsToo() {
+  MutexLock lock(mutex_);
+  expects_revisions_ = true;
+}
+
 absl::StatusOr<Savepoint> Session::SetSavepoint() {
   MutexLock lock(mutex_);
   RETURN_IF_ERROR(CheckOpen());
@@ -329,6 +334,7 @@ void Session::CommitLocked(Timeout timeout, Callback<CommitResult> callback) {
     for (const WriteBuffer::Item& item : buffer_.items()) plan.items.push_back(&item);
     for (const WriteBuffer::Expectation& each : buffer_.expected()) plan.expected.push_back(&each);
     plan.unchanged = unchanged_;
+    plan.expects_revisions = expects_revisions_;
     if (!plan.items.empty()) ChoosePrimary(plan.items.front()->first);
   }
   CommitTransaction(services_, std::move(plan), timeout,

@@ -57,6 +57,7 @@ class Session : public std::enable_shared_from_this<Session> {
   // Without a `value` the key must not exist.
   absl::Status Expect(std::string key, std::optional<std::string> value);
   absl::Status ExpectUnchanged(KeyRange range);
+  void ExpectRevisionsToo();
   absl::StatusOr<Savepoint> SetSavepoint();
   absl::Status RollbackTo(Savepoint savepoint);
   // Ends an open transaction with `cause`, and releases its locks in the background. Returns false
@@ -107,6 +108,7 @@ class Session : public std::enable_shared_from_this<Session> {
   absl::Status aborted_while_busy_ ABSL_GUARDED_BY(mutex_);
   WriteBuffer buffer_ ABSL_GUARDED_BY(mutex_);
   std::vector<KeyRange> unchanged_ ABSL_GUARDED_BY(mutex_);
+  bool expects_revisions_ ABSL_GUARDED_BY(mutex_) = false;
 };
 
 }  // namespace flotilla::client::txn

@@ -122,6 +122,7 @@ class Validator final : public TxnFanout<&StoreConnection::KvBatchGet> {
  private:
   void Fill(Part& part) override {
     part.request().set_version(commit_ts_);
+    part.request().set_need_commit_ts(plan_.expects_revisions);
     FillKeys(part);
     // The read passes the transaction's own locks.
     kvrpcpb::Context& context = *part.request().mutable_context();
@@ -148,7 +149,12 @@ class Validator final : public TxnFanout<&StoreConnection::KvBatchGet> {
 
   absl::Status Compare(Part& part) {
     std::map<std::string_view, std::string_view> found;
-    for (const kvrpcpb::KvPair& pair : part.response().pairs()) found[pair.key()] = pair.value();
+    for (const kvrpcpb::KvPair& pair : part.response().pairs()) {
+      if (plan_.expects_revisions && pair.commit_ts() > txn_.start_ts) {
+        return UnexpectedValue(services().codec(), txn_.start_ts, pair.key());
+      }
+      found[pair.key()] = pair.value();
+    }
     for (size_t i = part.begin(); i < part.end(); ++i) {
       const auto pair = found.find(key(i));
       const std::optional<std::string>& expected = plan_.expected[i]->second;

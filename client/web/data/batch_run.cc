@@ -221,6 +221,10 @@ class BatchRun : public std::enable_shared_from_this<BatchRun> {
       RETURN_IF_ERROR(client::txn::ExpectUnchanged(txn, range));
     }
     if (attempts_ > kAttemptsWithoutLocks) return absl::OkStatus();
+    // The result of a get has the key's revision.
+    if (std::ranges::count(*attempt_.branch, Operation::Kind::kGet, &Operation::kind) > 0) {
+      client::txn::ExpectRevisionsToo(txn);
+    }
     std::set<std::string_view> revised;
     for (const Condition& condition : outcome_.batch.conditions) {
       if (condition.revision) revised.insert(condition.key);

@@ -122,6 +122,23 @@ TEST_F(TransactionRunTest, AnEqualValueHasANewRevision) {
   EXPECT_EQ(rivals[1]->values.at("a").revision, rivals[0]->timestamp);
 }
 
+TEST_F(TransactionRunTest, AGetHasTheRevisionOfAnEqualValueThatWasWrittenMeanwhile) {
+  const std::string put = R"({"operations": [{"op": "put", "key": "a", "value": "1"}]})";
+  RunAll({put});
+  client::Timestamp rewritten = 0;
+  int prewrites = 0;
+  world_.fault = [&](const std::string& name) {
+    client::testing::TxnFault fault;
+    if (name == "Prewrite" && ++prewrites == 1) {
+      fault.after = [&] { rewritten = RunAll({put})[0].value().timestamp; };
+    }
+    return fault;
+  };
+  const auto outcomes = RunAll(
+      {R"({"operations": [{"op": "get", "key": "a"}, {"op": "put", "key": "b", "value": "1"}]})"});
+  EXPECT_EQ(outcomes[0].value().values.at("a").revision, rewritten);
+}
+
 TEST_F(TransactionRunTest, TheOtherBranchIsSerializedToo) {
   const auto outcomes = RunAll({R"({"conditions": [{"key": "a", "exists": true}],
                                     "else": [{"op": "put", "key": "b", "value": "1"}]})",
