@@ -38,8 +38,7 @@ void EtcdWatchStream::StartTicking(rpc::EventLoop* loop) {
 }
 
 void EtcdWatchStream::Tick() {
-  const bool has_leader = api_->keys().leadership().leader() != PeerId();
-  leaderless_ticks_ = has_leader ? 0 : leaderless_ticks_ + 1;
+  leaderless_ticks_ = api_->keys().ReachesLeader() ? 0 : leaderless_ticks_ + 1;
   if (leaderless_ticks_ >= kLeaderlessTicks) {
     // At etcd's own text clients end their watches, which those want that require a leader. At any
     // other they resume them.

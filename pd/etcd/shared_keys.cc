@@ -1,6 +1,7 @@
 #include "pd/etcd/shared_keys.h"
 
 #include <algorithm>
+#include <chrono>
 #include <limits>
 #include <string>
 #include <utility>
@@ -77,6 +78,23 @@ std::vector<mvccpb::KeyValue> SharedKeys::FindWithGroups(std::string_view key,
   AddFixedPair(absl::StrCat(ToAbsl(kGroupSettingsPath), ToAbsl(kDefaultGroup)),
                DefaultGroup().SerializeAsString(), range, pairs);
   return pairs;
+}
+
+// A learner never campaigns, and so never forgets its leader. Only a ReadIndex shows that it is cut
+// off.
+bool SharedKeys::ReachesLeader() const {
+  constexpr env::Duration kProbeInterval = std::chrono::milliseconds(900);
+  constexpr int kMaxUnansweredProbes = 5;
+  if (leadership_->leader() == PeerId()) return false;
+  const env::Instant now = clock_->Now();
+  env::Instant due = next_probe_;
+  if (now >= due && next_probe_.compare_exchange_strong(due, now + kProbeInterval)) {
+    ++*unanswered_probes_;
+    Sync([unanswered = unanswered_probes_](const absl::Status& status) {
+      if (status.ok()) *unanswered = 0;
+    });
+  }
+  return *unanswered_probes_ <= kMaxUnansweredProbes;
 }
 
 int64_t SharedKeys::Revision() const {

@@ -6,6 +6,7 @@
 #ifndef FLOTILLA_PD_ETCD_SHARED_KEYS_H_
 #define FLOTILLA_PD_ETCD_SHARED_KEYS_H_
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -62,6 +63,8 @@ class SharedKeys {
   // OK: what any leader has acknowledged is seen by Find. On any member. The callback may run on
   // the Raft worker, so it must leave the reading to reads().
   void Sync(MetaStore::ReadCallback callback) const { store_->Read(std::move(callback)); }
+  // False: this member may be cut off, and miss changes. Watches ask once a second.
+  bool ReachesLeader() const;
   // In the order of keys, with revisions as clients see them. `range_end` as in etcd: empty for the
   // one key, a zero byte for all from `key` on.
   std::vector<mvccpb::KeyValue> Find(std::string_view key, std::string_view range_end) const;
@@ -100,6 +103,9 @@ class SharedKeys {
   MetaStore* const store_;
   const env::Clock* const clock_;
   KeyReads reads_;
+  mutable std::atomic<env::Instant> next_probe_ = env::Instant();
+  // The callbacks of the probes may outlive this object.
+  const std::shared_ptr<std::atomic<int>> unanswered_probes_ = std::make_shared<std::atomic<int>>();
 };
 
 }  // namespace flotilla::pd

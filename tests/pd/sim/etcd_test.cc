@@ -188,6 +188,21 @@ TEST_F(EtcdClusterTest, ALeaderThatIsCutOffRenewsNothing) {
   EXPECT_TRUE(At(first, &EtcdApi::Range, "key:'k' serializable:true").ok());
 }
 
+TEST_F(EtcdClusterTest, ALearnerThatIsCutOffSendsItsWatchersAway) {
+  ASSERT_LT(Leader(), 3u);
+  ASSERT_TRUE(cluster_.Enrol(cluster_.AddMember()));
+  Pass(5);
+  ASSERT_EQ(cluster_.Voters(), 3u);
+  const Apis learner(cluster_.process(3), {&loop_, &channels_});
+  const EtcdWatcher watcher(&learner.etcd, &cluster_.process(3).replica->keys());
+  watcher.stream->StartTicking(&loop_);
+  Pass(20);
+  EXPECT_FALSE(watcher.control->closed.has_value());
+  cluster_.network().Isolate(cluster_.store_id(3));
+  Pass(10);
+  EXPECT_TRUE(absl::IsUnavailable(watcher.control->closed.value_or(absl::OkStatus())));
+}
+
 TEST_F(EtcdClusterTest, WatchesResumeAfterASnapshotAndAfterTheRestartOfAll) {
   ASSERT_TRUE(At(0, &EtcdApi::LeaseGrant, "TTL:600 ID:7").ok());
   const size_t leader = Leader();
