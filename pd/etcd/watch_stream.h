@@ -11,8 +11,10 @@
 #include <utility>
 
 #include "common/rpc/caller_check.h"
+#include "common/rpc/event_loop.h"
 #include "common/rpc/method_binder.h"
 #include "common/rpc/stream.h"
+#include "pd/etcd/etcd_watch_stream.h"
 #include "pd/etcd/shared_keys.h"
 #include "pd/meta/key_history.h"
 
@@ -67,13 +69,29 @@ class WatchStream final : public rpc::TypedStreamHandler<Request, Response>, pub
   bool is_over_ = false;
 };
 
-// `api` and `history` must outlive the streams.
+// Ends the stream once this member seems to be cut off, as an EtcdWatchStream does. `keys` and
+// `loop` must outlive the stream.
+inline void CloseWhenCutOff(std::weak_ptr<rpc::StreamControl> stream, const SharedKeys* keys,
+                            rpc::EventLoop* loop, int leaderless_ticks = 0) {
+  loop->RunAfter(EtcdWatchStream::kTickInterval, [=, stream = std::move(stream)] {
+    const std::shared_ptr<rpc::StreamControl> control = stream.lock();
+    if (control == nullptr || loop->stopping()) return;
+    const int ticks = keys->ReachesLeader() ? 0 : leaderless_ticks + 1;
+    if (ticks < EtcdWatchStream::kLeaderlessTicks)
+      return CloseWhenCutOff(stream, keys, loop, ticks);
+    control->Close(absl::UnavailableError("this member of PD has lost its leader"));
+  });
+}
+
+// The last four must outlive the streams. `loop` may be null.
 template <typename Api, typename Request, typename Response>
 void BindWatchStream(rpc::MethodBinder& binder, std::string_view name,
                      absl::StatusOr<KeyWatch> (Api::*)(const Request&) const,
                      void (Api::*)(const KeyWatch&, const KeyHistory::Page&, Response*) const,
-                     const Api* api, KeyHistory* history) {
+                     const Api* api, KeyHistory* history, const SharedKeys* keys,
+                     rpc::EventLoop* loop) {
   binder.AddStream(name, [=](std::shared_ptr<rpc::StreamControl> control) {
+    if (loop != nullptr) CloseWhenCutOff(control, keys, loop);
     return std::make_shared<WatchStream<Api, Request, Response>>(api, history, std::move(control));
   });
 }

@@ -77,11 +77,11 @@ void SharedKeyService::Bind(rpc::MethodBinder& binder) {
   binder.Bind("meta_storagepb.MetaStorage/Put", &MetaStorageApi::Put, &meta_storage_);
   binder.Bind("meta_storagepb.MetaStorage/Delete", &MetaStorageApi::Delete, &meta_storage_);
   BindWatchStream(binder, "meta_storagepb.MetaStorage/Watch", &MetaStorageApi::BeginWatch,
-                  &MetaStorageApi::FillChanges, &meta_storage_, history_);
+                  &MetaStorageApi::FillChanges, &meta_storage_, history_, &keys_, loop_);
   binder.Bind("pdpb.PD/StoreGlobalConfig", &GlobalConfigApi::StoreGlobalConfig, &global_config_);
   binder.Bind("pdpb.PD/LoadGlobalConfig", &GlobalConfigApi::LoadGlobalConfig, &global_config_);
   BindWatchStream(binder, "pdpb.PD/WatchGlobalConfig", &GlobalConfigApi::BeginWatch,
-                  &GlobalConfigApi::FillChanges, &global_config_, history_);
+                  &GlobalConfigApi::FillChanges, &global_config_, history_, &keys_, loop_);
   BindResourceGroups(binder);
 }
 

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "common/rpc/caller_check.h"
+#include "pd/etcd/watch_stream.h"
 #include "tests/pd/etcd_watcher.h"
 #include "tests/pd/sim/pd_cluster.h"
 
@@ -196,10 +197,14 @@ TEST_F(EtcdClusterTest, ALearnerThatIsCutOffSendsItsWatchersAway) {
   const Apis learner(cluster_.process(3), {&loop_, &channels_});
   const EtcdWatcher watcher(&learner.etcd, &cluster_.process(3).replica->keys());
   watcher.stream->StartTicking(&loop_);
+  const auto of_other_api = std::make_shared<RecordingControl>();
+  CloseWhenCutOff(of_other_api, &learner.keys, &loop_);
   Pass(20);
+  EXPECT_FALSE(of_other_api->closed.has_value());
   EXPECT_FALSE(watcher.control->closed.has_value());
   cluster_.network().Isolate(cluster_.store_id(3));
   Pass(10);
+  EXPECT_TRUE(of_other_api->closed.has_value());
   EXPECT_TRUE(absl::IsUnavailable(watcher.control->closed.value_or(absl::OkStatus())));
 }
 
