@@ -8,7 +8,9 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <span>
 #include <string>
+#include <string_view>
 #include <utility>
 
 #include "client/sql/database_file.h"
@@ -27,6 +29,85 @@ constexpr char kVfsName[] = "flotilla";
 constexpr size_t kMaxKnownDatabases = 64;
 constexpr std::chrono::seconds kProbeTimeout{2};
 
+// SQLite can only report a result code, and few programs read its log.
+absl::Status Report(const sqlite3_api_routines& api, int code, const absl::Status& status) {
+  const std::string message(status.message());
+  api.log(code, "flotilla: %s", message.c_str());
+  fmt::print(stderr, "flotilla: {}\n", message);
+  return status;
+}
+
+// A PRAGMA without a schema applies to all databases of a connection, but SQLite shows it only to
+// the main one. So an attached file looks for the modes that DatabaseFile refuses when it is used.
+class GuardedFile final : public VfsFile {
+ public:
+  GuardedFile(const sqlite3_api_routines* api, const char* name, DatabaseFile::Options options)
+      : api_(*api), name_(name), file_(std::move(options)) {}
+
+  int Read(uint64_t offset, std::span<char> out) override { return file_.Read(offset, out); }
+  int Write(uint64_t offset, std::string_view bytes) override {
+    if (db_ != nullptr && LacksJournal()) return Refuse("journal_mode=OFF", SQLITE_IOERR_WRITE);
+    return file_.Write(offset, bytes);
+  }
+  int Truncate(uint64_t size) override { return file_.Truncate(size); }
+  int GetSize(sqlite3_int64& size) override { return file_.GetSize(size); }
+  int Lock(int level) override {
+    if (db_ != nullptr && level == SQLITE_LOCK_SHARED && IsExclusive()) {
+      return Refuse("locking_mode=EXCLUSIVE", SQLITE_IOERR_RDLOCK);
+    }
+    return file_.Lock(level);
+  }
+  bool IsReadOnly() const override { return file_.IsReadOnly(); }
+  void Unlock(int level) override { file_.Unlock(level); }
+  int Control(int operation, void* argument) override {
+    if (operation == SQLITE_FCNTL_PDB) {
+      auto* const db = static_cast<sqlite3**>(argument);
+      if (api_.db_filename(*db, "main") != nullptr) db_ = db;
+    }
+    return file_.Control(operation, argument);
+  }
+
+ private:
+  int Refuse(const char* mode, int code) const {
+    const std::string message =
+        fmt::format("database {0} does not support {1}; for the main database, use PRAGMA main.{1}",
+                    name_, mode);
+    Report(api_, code, absl::FailedPreconditionError(message)).IgnoreError();
+    return code;
+  }
+
+  // This statement reads no file, so it can run within another one.
+  bool IsExclusive() const {
+    bool is_exclusive = false;
+    const auto on_row = [](void* result, int, char** values, char**) {
+      *static_cast<bool*>(result) = std::string_view(values[0]) == "exclusive";
+      return SQLITE_OK;
+    };
+    api_.exec(*db_, "PRAGMA locking_mode", on_row, &is_exclusive, nullptr);
+    return is_exclusive;
+  }
+
+  // In all other modes, SQLite opens the journal before it writes a page.
+  bool LacksJournal() const {
+    constexpr int kFirstVersionWithDbName = 3'039'000;
+    if (api_.libversion_number() < kFirstVersionWithDbName) return false;
+    for (int i = 0; const char* const schema = api_.db_name(*db_, i); ++i) {
+      if (api_.db_filename(*db_, schema) != name_) continue;
+      sqlite3_file* journal = nullptr;
+      api_.file_control(*db_, schema, SQLITE_FCNTL_JOURNAL_POINTER, &journal);
+      return journal != nullptr && journal->pMethods == nullptr;
+    }
+    return false;
+  }
+
+  const sqlite3_api_routines& api_;
+  // SQLite owns it, and its address identifies the file.
+  const char* const name_;
+  DatabaseFile file_;
+  // Where SQLite keeps the connection that uses the file. Null: it is not attached.
+  sqlite3** db_ = nullptr;
+};
+
 // It lives as long as the process, so that programs which open a database for each request keep
 // their connections to the cluster and their cache.
 class Extension {
@@ -43,21 +124,14 @@ class Extension {
  private:
   bool NamesVfs(const char* name) const { return api_.uri_parameter(name, "vfs") != nullptr; }
 
-  // SQLite can only report "unable to open database file", and few programs read its log.
-  absl::Status Report(const absl::Status& status) const {
-    const std::string message(status.message());
-    api_.log(SQLITE_CANTOPEN, "flotilla: %s", message.c_str());
-    fmt::print(stderr, "flotilla: {}\n", message);
-    return status;
-  }
-
   std::unique_ptr<VfsFile> Open(const char* name, int flags) {
     absl::StatusOr<DatabaseFile::Options> options = OptionsOf(name, flags);
     const std::string spellings = fmt::format(
         "write './{0}' for a file, or 'file:{0}?vfs=flotilla' for a database of the cluster", name);
     if (!options.ok()) {
       const std::string message(options.status().message());
-      Report(absl::InvalidArgumentError(NamesVfs(name) ? message : message + "; " + spellings))
+      Report(api_, SQLITE_CANTOPEN,
+             absl::InvalidArgumentError(NamesVfs(name) ? message : message + "; " + spellings))
           .IgnoreError();
       return nullptr;
     }
@@ -65,11 +139,12 @@ class Extension {
       // A connection has no main database yet while it opens that.
       options->check_connection = [this, spellings](sqlite3* db) {
         if (api_.db_filename(db, "main") == nullptr) return absl::OkStatus();
-        return Report(absl::InvalidArgumentError(
-            "in ATTACH and VACUUM INTO, a name alone is ambiguous: " + spellings));
+        return Report(api_, SQLITE_CANTOPEN,
+                      absl::InvalidArgumentError(
+                          "in ATTACH and VACUUM INTO, a name alone is ambiguous: " + spellings));
       };
     }
-    return std::make_unique<DatabaseFile>(*std::move(options));
+    return std::make_unique<GuardedFile>(&api_, name, *std::move(options));
   }
 
   // A parameter of the URI, else a variable of the environment.

@@ -238,6 +238,21 @@ class SqlTest(SqlCase):
         self.assertEqual(self.run_program("sqlite3", "-cmd", ".load libflotilla-sqlite", "-cmd", ".open file:made.db",
                                           ":memory:", f"ATTACH 'file:{name}?vfs=flotilla' AS o; SELECT x FROM o.t"), "7\n")
 
+    def test_an_attached_database_refuses_the_modes_of_its_connection(self):
+        name = self.create("CREATE TABLE t AS SELECT 0 x")
+        attach, update = f"ATTACH 'file:{name}?vfs=flotilla' AS o;", "UPDATE o.t SET x = x + 1;"
+
+        def run(sql, code=0):
+            program = LOADER + f"sqlite3.connect(':memory:', uri=True).executescript({sql!r})"
+            return self.run_program(PYTHON, "-c", program, code=code)
+        for mode in "journal_mode=OFF", "locking_mode=EXCLUSIVE":
+            self.assertIn(mode, run(f"{attach} PRAGMA {mode}; {update}", code=1).partition("Traceback")[0])
+            run(f"{attach} PRAGMA main.{mode}; {update}")
+        run(f"PRAGMA locking_mode=EXCLUSIVE; {attach}", code=1)
+        run(attach + "".join(f"PRAGMA journal_mode={mode}; {update} VACUUM o;" for mode in ("MEMORY", "PERSIST", "TRUNCATE")))
+        run(f"{attach} VACUUM o INTO 'file:vacuumed?vfs=flotilla'")
+        self.assertEqual(self.rows("vacuumed", "SELECT x FROM t"), [[5]])
+
     def test_locked_databases_delay_no_other(self):
         free, answers = self.create("CREATE TABLE t(x)"), []
         for number in range(5):
