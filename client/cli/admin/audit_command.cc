@@ -39,14 +39,32 @@ std::vector<std::string> AuditRow(const audit::v1::Entry& entry) {
           entry.address(), entry.action() + " " + entry.subject(), std::move(text)};
 }
 
-// All entries with higher ids.
-absl::StatusOr<AuditLog> AuditLogAfter(client::Admin& admin, uint64_t id, bool with_writes) {
-  ASSIGN_OR_RETURN(AuditLog log, admin.AuditLog(0, id, with_writes));
+// Another cluster or a recovered PD uses an entry's id again, but at another time.
+struct SeenAuditEntry {
+  // 0: there is none.
+  uint64_t id = 0;
+  int64_t at_ms = 0;
+};
+
+// All entries with higher ids. `seen` is the last one up to `id`.
+absl::StatusOr<AuditLog> AuditLogAfter(client::Admin& admin, uint64_t id, SeenAuditEntry seen,
+                                       bool with_writes) {
+  ASSIGN_OR_RETURN(AuditLog log, admin.AuditLog(0, seen.id == 0 ? id : seen.id - 1, with_writes));
   if (log.last_id() < id) {
     return absl::OutOfRangeError(
         fmt::format("the audit log ends at entry {}, before {}: this is another cluster, or PD was "
                     "recovered",
                     log.last_id(), id));
+  }
+  bool is_same_log = seen.id <= log.dropped_id();
+  if (!log.entries().empty() && log.entries().rbegin()->id() == seen.id) {
+    is_same_log = log.entries().rbegin()->at_ms() == seen.at_ms;
+    log.mutable_entries()->RemoveLast();
+  }
+  if (!is_same_log) {
+    return absl::OutOfRangeError(fmt::format(
+        "the audit log has no entry {} of {}: this is another cluster, or PD was recovered",
+        seen.id, toolkit::UtcText(seen.at_ms)));
   }
   if (log.dropped_id() <= id) return log;
   return absl::OutOfRangeError(
@@ -64,12 +82,15 @@ class AuditCommand final : public ResultCommand {
     app.add_option("--after", after_, "With --follow: resume after the entry with this id")
         ->needs(follow)
         ->excludes(limit);
+    app.add_option("--at-ms", at_ms_, "With --after: fail unless that entry has this at_ms")
+        ->needs("--after");
     app.add_flag("--writes", with_writes_, "Also the writes of audited keyspaces");
     AddExamples(app, {"audit", "audit --limit 0 --json", "audit --follow --after 812 --json"});
   }
 
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
+    if (at_ms_.has_value() && after_ == 0U) return Misuse("--at-ms needs the id of an entry");
     if (follows_) return Follow(context, *admin);
     // One extra entry shows whether there are more.
     ASSIGN_OR_RETURN(AuditLog log, admin->AuditLog(limit_ == 0 ? 0 : limit_ + 1, 0, with_writes_));
@@ -91,9 +112,11 @@ class AuditCommand final : public ResultCommand {
     const Console& console = context.console;
     toolkit::Table table = NewAuditTable();
     std::optional<uint64_t> last = after_;
+    SeenAuditEntry seen;
+    if (at_ms_.has_value()) seen = {after_.value_or(0), *at_ms_};
     bool is_waiting = false;
     do {
-      auto log = last.has_value() ? AuditLogAfter(admin, *last, with_writes_)
+      auto log = last.has_value() ? AuditLogAfter(admin, *last, seen, with_writes_)
                                   : admin.AuditLog(limit_, 0, with_writes_);
       if (absl::IsUnavailable(log.status()) || absl::IsDeadlineExceeded(log.status())) {
         if (!std::exchange(is_waiting, true))
@@ -105,6 +128,7 @@ class AuditCommand final : public ResultCommand {
       last = log->last_id();
       std::reverse(log->mutable_entries()->begin(), log->mutable_entries()->end());
       for (const audit::v1::Entry& entry : log->entries()) {
+        seen = {entry.id(), entry.at_ms()};
         if (console.json) {
           console.out << toolkit::DumpJson(toolkit::AuditEntryToJson(entry)) << "\n";
         } else {
@@ -122,6 +146,7 @@ class AuditCommand final : public ResultCommand {
   bool follows_ = false;
   bool with_writes_ = false;
   std::optional<uint64_t> after_;
+  std::optional<int64_t> at_ms_;
 };
 
 }  // namespace

@@ -73,6 +73,19 @@ TEST_F(AuditCommandTest, FollowOutlastsTheLossOfPd) {
   EXPECT_THAT(result.err, HasSubstr("waiting for PD"));
 }
 
+TEST_F(AuditCommandTest, FollowNoticesThatIdsWereUsedAgain) {
+  Record(3);
+  cli_.processes().on_pause = [this] { cli_.steering().audit_log.back().set_at_ms(5); };
+  cli_.processes().interrupt_after_pauses = 2;
+  EXPECT_THAT(cli_.Run({"audit", "--follow"}).err, HasSubstr("has no entry 3"));
+  const auto resume = [this](const char* at_ms) {
+    cli_.processes().interrupt_after_pauses = 0;
+    return cli_.Run({"audit", "--follow", "--after", "2", "--at-ms", at_ms, "--json"});
+  };
+  EXPECT_THAT(IdsOf(resume("1700000000000").out), ElementsAre(3));
+  EXPECT_THAT(resume("1700000000001").err, HasSubstr("another cluster"));
+}
+
 TEST_F(AuditCommandTest, ResumingFailsIfEntriesAreMissing) {
   Record(6);
   std::erase_if(cli_.steering().audit_log, [](const auto& entry) { return entry.id() < 4; });
