@@ -32,14 +32,15 @@ class TargetCommand : public ResultCommand {
  protected:
   void DeclareTarget(CLI::App& app, const std::string& help) {
     app.add_option("--to", to_, help)->check(NotEmpty());
-    app.add_option("--to-tls-ca", tls_.ca, "PEM file of the target's authority; default: --tls-ca")
-        ->type_name(kFileType);
-    app.add_option("--to-tls-cert", tls_.cert,
-                   "PEM file of your certificate for the target; default: --tls-cert")
-        ->type_name(kFileType);
-    app.add_option("--to-tls-key", tls_.key,
-                   "PEM file of your private key for the target; default: --tls-key")
-        ->type_name(kFileType);
+    auto* const plain = app.add_flag("--to-no-tls", is_plain_, "The target has no TLS");
+    const auto add = [&](const char* name, std::string& file, const char* text) {
+      app.add_option(name, file, text)->check(NotEmpty())->type_name(kFileType)->excludes(plain);
+    };
+    add("--to-tls-ca", tls_.ca, "PEM file of the target's authority; default: --tls-ca");
+    add("--to-tls-cert", tls_.cert,
+        "PEM file of your certificate for the target; default: --tls-cert");
+    add("--to-tls-key", tls_.key,
+        "PEM file of your private key for the target; default: --tls-key");
   }
   CLI::Option* DeclareSource(CLI::App& app) {
     return app
@@ -57,7 +58,8 @@ class TargetCommand : public ResultCommand {
     if (!tls_.ca.empty()) options.tls.ca = tls_.ca;
     if (!tls_.cert.empty()) options.tls.cert = tls_.cert;
     if (!tls_.key.empty()) options.tls.key = tls_.key;
-    if (!tls_.cert.empty()) options.token = options.token_file = "";
+    if (is_plain_) options.tls = {};
+    if (is_plain_ || !tls_.cert.empty()) options.token = options.token_file = "";
     return context.open_session(options);
   }
 
@@ -66,6 +68,7 @@ class TargetCommand : public ResultCommand {
 
  private:
   client::TlsFiles tls_;
+  bool is_plain_ = false;
 };
 
 class MirrorCommand final : public TargetCommand {

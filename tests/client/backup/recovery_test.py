@@ -183,6 +183,12 @@ class RightsTest(unittest.TestCase):
             self.assertRegex(site.cli(*command, variables=self.client)["left_out"][-1], "^users.* role admin")
         self.assertIn("not mirrored: users", self.other.run("status", code=None).stdout)
 
+        plain = self.enterContext(Site())
+        mirror = ["mirror", "--to", plain.pd, "--once"]
+        self.assertIn("--to-tls-ca", site.run(*mirror, "--to-tls-ca", "", code=2).stderr)
+        self.assertIn("every client has all its keys", site.cli(*mirror, "--to-no-tls")["left_out"][-1])
+        self.assertEqual(plain.cli(*ORDERS, "kv", "get", "k")["value"], "paid")
+
     def test_a_restore_warns_if_it_opens_the_keys(self):
         site, folder = self.site, self.site.directory / "b"
         site.cli("access", "set", "--mode", "enforce")
