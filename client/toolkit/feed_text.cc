@@ -153,15 +153,17 @@ std::string PartnerText(const std::string& name) {
 
 std::vector<std::string> LeftKeyspacesOf(const backup::v1::Mirror& mirror) {
   std::vector<std::string> texts;
+  // A mirror before release 0.5.0 also leaves disabled keyspaces behind.
+  const char* const state = mirror.names_left_out() ? "archived" : "disabled";
   for (const backup::v1::Mirror::Copy& left : mirror.left()) {
-    texts.push_back(
-        fmt::format("keyspace {} was deleted or disabled in the source, and {}", ToText(left.set()),
-                    left.position() == 0 ? "is incomplete here"
-                                         : "stays as of " + TimestampText(left.position())));
+    texts.push_back(fmt::format(
+        "keyspace {} was deleted or {} in the source, and {}", ToText(left.set()), state,
+        left.position() == 0 ? "is incomplete here"
+                             : "stays as of " + TimestampText(left.position())));
   }
   if (mirror.left_size() >= kMaxLeftKeyspaces) {
     texts.push_back(fmt::format(
-        "more keyspaces may have been deleted or disabled in the source; a mirror records only {}",
+        "more keyspaces may have been deleted or {} in the source; a mirror records only {}", state,
         kMaxLeftKeyspaces));
   }
   return texts;

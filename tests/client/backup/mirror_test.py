@@ -170,7 +170,7 @@ class MirrorTest(unittest.TestCase):
         for name in "gone", "again", "both":
             site.cli("keyspace", "delete", name, "--yes", "--no-wait")
         site.cli(*self.mirror, "--once")
-        self.assertIn("keyspace both was deleted or disabled", target.run("status", code=None).stdout)
+        self.assertIn("keyspace both was deleted or archived", target.run("status", code=None).stdout)
         target.cli("keyspace", "delete", "both", "--yes", "--no-wait")
         site.cli("keyspace", "create", "again")
         site.cli(*self.mirror, "--once", code=1)
