@@ -6,7 +6,7 @@ foreach(folder . rpc node fault check)
   list(APPEND sim_sources ${folder_sources})
 endforeach()
 flotilla_library(sim SOURCES ${sim_sources} DEPS flotilla::support flotilla::workload flotilla::pd_core
-  flotilla::store_core flotilla::backup APART ${CMAKE_CURRENT_SOURCE_DIR}/node/store_node.cc)
+  flotilla::store_core flotilla::backup flotilla::sql_vfs APART ${CMAKE_CURRENT_SOURCE_DIR}/node/store_node.cc)
 flotilla_uses_coroutines(flotilla_sim)
 
 add_executable(flotilla-sim main.cc)

@@ -46,13 +46,13 @@ FeedClients::FeedClients(Cluster* cluster, testing::Tallies* tallies)
   for (int i = 0; i < 2; ++i) {
     Watch(transactional, NumberedKeys('t', cluster_.plan().txn.keys), /*is_reference=*/false);
   }
-  // Each costs about as many steps as the cluster's other workloads.
+  const TxnPlan& plan = cluster->plan().txn;
   const env::Random choice = env::Random(cluster->plan().seed).Fork("recovery");
-  if (choice.Fork("mirror").Chance(0.5))
+  if (choice.Fork("mirror").Chance(plan.mirror_chance))
     mirror_.emplace(cluster, tallies, LibraryOptionsIn(cluster_));
-  if (choice.Fork("erasures").Chance(0.7))
+  if (choice.Fork("erasures").Chance(plan.erasures_chance))
     erasures_.emplace(cluster, tallies, LibraryOptionsIn(cluster_));
-  if (choice.Fork("tables").Chance(0.3))
+  if (choice.Fork("tables").Chance(plan.tables_chance))
     tables_.emplace(cluster, tallies, LibraryOptionsIn(cluster_));
   backups_.emplace(cluster, tallies, LibraryOptionsIn(cluster_));
   for (; writers_ < kRawWriters; ++writers_) Write();

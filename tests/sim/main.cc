@@ -48,7 +48,8 @@ void AddOptions(CLI::App& app, Arguments& arguments) {
       ->check(CLI::Range(1, 256));
   app.add_flag("--keep-going", arguments.keep_going,
                "With one process: go on behind seeds that break a promise");
-  app.add_option("--profile", arguments.profile, "swarm, storm, quiet, moments or transactions")
+  app.add_option("--profile", arguments.profile,
+                 "swarm, storm, quiet, moments, transactions or recovery")
       ->capture_default_str();
   app.add_option("--edition", arguments.edition,
                  "What later editions of plans have added is not drawn: for seeds that were found "

@@ -8,6 +8,7 @@
 
 #include "absl/strings/match.h"
 #include "tests/sim/erasure_clients.h"
+#include "tests/sim/sql_keys.h"
 #include "tests/sim/table_clients.h"
 
 namespace flotilla::sim {
@@ -174,8 +175,10 @@ StatusTask MirrorClients::LookOnce(backup::Cluster& source, backup::Cluster& tar
       !key.empty()) {
     cluster_.violations().Add("mirror: a commit lacks " + key);
   }
-  const absl::StatusOr<Pairs> table = co_await ScanNow(target, TableClients::kKeyspace);
+  absl::StatusOr<Pairs> table = co_await ScanNow(target, TableClients::kKeyspace);
   if (table.ok() && !table->empty()) {
+    if (const absl::Status read = ReadSqlFile(TakeSqlKeys(*table)).status(); !read.ok())
+      cluster_.violations().Add("mirror: the standby's database is damaged: " + read.ToString());
     has_seen_index_ |= *table == TableClients::Rows(/*with_index=*/true);
     if (*table != TableClients::Rows(has_seen_index_))
       cluster_.violations().Add("mirror: the standby lacks rows of a table that is being restored");

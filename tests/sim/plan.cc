@@ -266,7 +266,17 @@ void DrawNinthEdition(env::Random random, Profile profile, Plan& plan) {
   const bool is_shared = profile == Profile::kSwarm || profile == Profile::kMoments;
   if (is_shared && !random.Chance(0.15)) return;
   DrawTransactions(random, profile, plan);
-  if (profile == Profile::kTransactions) ConcentrateOnTransactions(random, plan);
+  if (profile == Profile::kTransactions || profile == Profile::kRecovery)
+    ConcentrateOnTransactions(random, plan);
+}
+
+void ConcentrateOnRecovery(Plan& plan) {
+  plan.store.core.in_flight = StoreNodeOptions().core.in_flight;
+  plan.txn.clients = 1;
+  plan.txn.max_pause = milliseconds(1000);
+  plan.txn.has_feeds = true;
+  plan.txn.mirror_chance = plan.txn.tables_chance = 1;
+  plan.txn.erasures_chance = 0.2;
 }
 
 void DrawTenthEdition(env::Random random, multiraft::HostConfig& host) {
@@ -316,8 +326,9 @@ absl::StatusOr<Profile> ProfileOf(std::string_view name) {
   if (name == "quiet") return Profile::kQuiet;
   if (name == "moments") return Profile::kMoments;
   if (name == "transactions") return Profile::kTransactions;
+  if (name == "recovery") return Profile::kRecovery;
   return absl::InvalidArgumentError(fmt::format(
-      "there is no profile {}: take swarm, storm, quiet, moments or transactions", name));
+      "there is no profile {}: take swarm, storm, quiet, moments, transactions or recovery", name));
 }
 
 Plan Plan::Draw(uint64_t seed, Profile profile, int edition) {
@@ -337,6 +348,7 @@ Plan Plan::Draw(uint64_t seed, Profile profile, int edition) {
   // Feeds resolve locks and keep regions awake, which would hide faults if all runs had them.
   // A store that takes two requests at once would refuse nearly all others beside theirs.
   if (edition >= 12) plan.txn.has_feeds = seed % 2 == 1 && plan.store.core.in_flight.requests > 2;
+  if (edition >= 12 && profile == Profile::kRecovery) ConcentrateOnRecovery(plan);
   if (edition >= 13) DrawThirteenthEdition(env::Random(seed).Fork("plan 13"), profile, plan);
   if (edition >= 13 && profile != Profile::kQuiet) {
     DrawDiskReads(env::Random(seed).Fork("disk reads"), plan.store);

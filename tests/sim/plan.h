@@ -29,6 +29,9 @@ enum class Profile {
   kMoments,
   // Mostly transactions, on regions that split, merge and move, with some faults of the swarm.
   kTransactions,
+  // Like the last with fewer transactions, and always with a standby, a log, a table and a
+  // database.
+  kRecovery,
 };
 
 // InvalidArgument: there is none of that name.
@@ -49,6 +52,10 @@ struct TxnPlan {
   double strike_chance = 0;
   // Feeds, backups and restores run beside them (feed_clients.h).
   bool has_feeds = false;
+  // With feeds: that the run has these clients. Each costs about as many steps as all others.
+  double mirror_chance = 0.5;
+  double erasures_chance = 0.7;
+  double tables_chance = 0.3;
   // Clients let stores delay commits, as if they were busy.
   bool defers_commits = false;
   // They are the user "app", whose grant comes and goes (fault/team_faults.cc).

@@ -167,6 +167,15 @@ TEST(SimulationTest, ACrashedHolderOfManyKeysCostsOneWait) {
   EXPECT_LT(env::Millis(world.now() - crashed_at), 1500);
 }
 
+TEST(SimulationTest, StandbysAndLogsKeepTablesAndDatabases) {
+  const uint64_t first = FromEnvironment("FLOTILLA_FIRST_SEED", 1);
+  const uint64_t seeds = 1 + FromEnvironment("FLOTILLA_SEEDS", 500) / 50;
+  for (uint64_t seed = first; seed < first + seeds; ++seed) {
+    const Report report = RunSeed(seed, Profile::kRecovery, seconds(20));
+    ASSERT_TRUE(report.violations.empty()) << TextOf(report);
+  }
+}
+
 TEST(SimulationTest, TransactionsAreAtomicAndIsolated) {
   const uint64_t first = FromEnvironment("FLOTILLA_FIRST_SEED", 1);
   const uint64_t seeds = 1 + FromEnvironment("FLOTILLA_SEEDS", 500) / 16;

@@ -9,6 +9,7 @@
 #include "client/backup/replay.h"
 #include "common/base/coding.h"
 #include "tests/sim/rpc/whole_stream.h"
+#include "tests/sim/sql_keys.h"
 #include "tikv/import_sstpb.pb.h"
 
 namespace flotilla::sim {
@@ -91,7 +92,8 @@ StatusTask TableClients::Operate(backup::Cluster& cluster, const backup::Archive
   if (!has_index_) return ImportIndex(cluster);
   if (backup_.has_value()) return Restore(cluster, archive);
   if (is_finishing_) return CheckLog(cluster, archive);
-  return random_.Chance(0.5) ? ChangeState(cluster) : Restore(cluster, archive);
+  if (random_.Chance(0.3)) return ChangeDatabase(cluster);
+  return random_.Chance(0.4) ? ChangeState(cluster) : Restore(cluster, archive);
 }
 
 StatusTask TableClients::Create(backup::Cluster& cluster) {
@@ -113,7 +115,7 @@ StatusTask TableClients::Create(backup::Cluster& cluster) {
   CO_RETURN_IF_ERROR(co_await ChangeState(cluster));
   written_at_ = commit->commit_ts;
   is_log_stopped_ = false;
-  co_return absl::OkStatus();
+  co_return co_await ChangeDatabase(cluster);
 }
 
 // As with TiDB, the pair has a timestamp that the log and the mirror may have passed.
@@ -173,28 +175,66 @@ StatusTask TableClients::ChangeState(backup::Cluster& cluster) {
   co_return absl::OkStatus();
 }
 
+StatusTask TableClients::ChangeDatabase(backup::Cluster& cluster) {
+  backup::Runtime& runtime = cluster.runtime();
+  CO_ASSIGN_OR_RETURN(const backup::ClusterKeys keys, co_await OpenKeyspace(cluster, kKeyspace));
+  for (uint64_t left = random_.Between(1, 5); left > 0; --left) {
+    CO_ASSIGN_OR_RETURN(client::Transaction txn,
+                        co_await runtime.Await<absl::StatusOr<client::Transaction>>([&](auto done) {
+                          keys.client().transactions->client().BeginAsync({}, done);
+                        }));
+    CO_ASSIGN_OR_RETURN(Pairs pairs, co_await ScanAll(runtime, txn));
+    const SqlKeys before = TakeSqlKeys(pairs);
+    if (const absl::Status read = ReadSqlFile(before).status(); !read.ok()) {
+      cluster_.violations().Add("tables: the database is damaged: " + read.ToString());
+      co_return read;
+    }
+    SqlKeys after = before;
+    const std::string name = ChangeSqlKeys(after, random_);
+    // All commits conflict at this key, also with an undetermined one that arrives late.
+    absl::Status status = txn.Delete(SqlPrefix() + "lock");
+    for (const auto& [key, value] : before) {
+      if (!after.contains(key)) status.Update(txn.Delete(key));
+    }
+    for (const auto& [key, value] : after) {
+      if (!before.contains(key) || before.at(key) != value) status.Update(txn.Put(key, value));
+    }
+    CO_RETURN_IF_ERROR(status);
+    const auto commit = co_await runtime.Await<absl::StatusOr<client::CommitResult>>(
+        [&](auto done) { txn.CommitAsync({}, done); });
+    CO_RETURN_IF_ERROR(commit.status());
+    ++tallies_[name].done;
+  }
+  co_return absl::OkStatus();
+}
+
 StatusTask TableClients::Restore(backup::Cluster& cluster, const backup::Archive& archive) {
   backup::Progress progress;
   if (!backup_.has_value()) {
     backup::CreateOptions options;
     options.scope.keyspace = kKeyspace;
     CO_ASSIGN_OR_RETURN(backup_, co_await CreateBackup(cluster, archive, options, progress));
+    restored_prefix_ = random_.Chance(0.7) ? TablePrefix() : SqlPrefix();
+    if (restored_prefix_ == SqlPrefix()) CO_RETURN_IF_ERROR(co_await ChangeDatabase(cluster));
   }
   backup::Original original = backup::Original::Of(archive, *backup_);
   backup::RestoreOptions options;
   options.keyspace = kKeyspace;
-  options.prefix = TablePrefix();
+  options.prefix = restored_prefix_;
   options.replaces = true;
   const auto restored = co_await backup::Restore(cluster, original, options, progress);
   CO_RETURN_IF_ERROR(restored.status());
   backup_.reset();
-  ++tallies_["restored table"].done;
+  ++tallies_[restored_prefix_ == SqlPrefix() ? "sql restore" : "restored table"].done;
   co_return absl::OkStatus();
 }
 
 StatusTask TableClients::CheckLog(backup::Cluster& cluster, const backup::Archive& archive) {
   backup::Runtime& runtime = cluster.runtime();
-  CO_ASSIGN_OR_RETURN(const uint64_t now, co_await cluster.NewTimestamp());
+  CO_ASSIGN_OR_RETURN(const backup::ClusterKeys keys, co_await OpenKeyspace(cluster, kKeyspace));
+  CO_ASSIGN_OR_RETURN(const client::Snapshot snapshot, co_await OpenSnapshot(runtime, keys));
+  CO_ASSIGN_OR_RETURN(Pairs present, co_await ScanAll(runtime, snapshot));
+  const uint64_t now = snapshot.timestamp();
   while (log_reach_ < now)
     CO_RETURN_IF_ERROR(co_await runtime.Sleep(std::chrono::milliseconds(200)));
   // Without a keyspace, the replay begins at the log's own backup, and not at the operator's.
@@ -210,6 +250,11 @@ StatusTask TableClients::CheckLog(backup::Cluster& cluster, const backup::Archiv
                           co_await runtime.Offload([&] { return original.read_part(set, part); }));
       for (const backup::Row& row : read.rows) pairs.emplace_back(row.key, row.value);
     }
+  }
+  if (const SqlKeys logged = TakeSqlKeys(pairs);
+      logged != TakeSqlKeys(present) || !ReadSqlFile(logged).ok()) {
+    cluster_.violations().Add(
+        "tables: the log has another database than the cluster, or a damaged one");
   }
   if (const Pairs all = Rows(/*with_index=*/true); pairs != all) {
     cluster_.violations().Add(

@@ -1,7 +1,8 @@
 // A keyspace with the keys of a TiDB table, which one transaction writes while the cluster's log is
 // stopped. A bulk import adds its index. An operator then keeps disabling and enabling the
 // keyspace, and restoring the table over itself. None of that removes a row, so neither may a
-// standby or the log.
+// standby or the log. The operator also changes a SQL database there, and restores it to earlier
+// states.
 //
 // Not thread-safe.
 #ifndef FLOTILLA_TESTS_SIM_TABLE_CLIENTS_H_
@@ -45,6 +46,8 @@ class TableClients {
   backup::StatusTask Create(backup::Cluster& cluster);
   backup::StatusTask ImportIndex(backup::Cluster& cluster);
   backup::StatusTask ChangeState(backup::Cluster& cluster);
+  // Makes a few commits.
+  backup::StatusTask ChangeDatabase(backup::Cluster& cluster);
   backup::StatusTask Restore(backup::Cluster& cluster, const backup::Archive& archive);
   backup::StatusTask CheckLog(backup::Cluster& cluster, const backup::Archive& archive);
 
@@ -57,6 +60,7 @@ class TableClients {
   uint64_t log_reach_ = 0;
   // It is set while its restore is unfinished.
   std::optional<backup::Manifest> backup_;
+  std::string restored_prefix_;
   std::string last_failure_;
   int processes_ = 0;
   bool is_log_stopped_ = false;
