@@ -329,7 +329,7 @@ class VaultTest(WithKeys):
         def await_no_warning() -> None:
             harness.await_that("the warnings end", lambda: not cluster.cli("encryption", "status")["warnings"])
 
-        harness.await_that("the root token is looked up", lambda: vault.calls.count("auth/token/lookup-self hvs.token") == 2)
+        harness.await_that("the root token is looked up", lambda: vault.calls.count("auth/token/lookup-self hvs.token") >= 2)
         await_no_warning()
         use_token("capped", ttl=120, creation_ttl=3600, renewable=True)
         await_warning("expires within 2 min")

@@ -137,9 +137,12 @@ class RightsTest(unittest.TestCase):
         site.cli("grant", name, "write", "--keyspace", "orders")
         return {"FLOTILLA_CERT": str(folder / f"{name}.pem"), "FLOTILLA_KEY": str(folder / f"{name}-key.pem")}
 
-    def reads(self, *users):
-        return [self.other.run("--timeout", 3, *ORDERS, "kv", "get", "k", variables=user, code=None).returncode == 0
-                for user in users]
+    def assert_reads(self, allowed, refused=()):
+        get = [*ORDERS, "kv", "get", "k"]
+        for user in allowed:
+            self.other.cli(*get, variables=user)
+        for user in refused:
+            self.assertRegex(self.other.cli(*get, variables=user, code=1), "revoked|deleted|lacks the right")
 
     def test_teams_keep_their_rights_and_what_was_taken_away_stays_so(self):
         site, standby = self.site, self.other
@@ -150,14 +153,14 @@ class RightsTest(unittest.TestCase):
         standby.cli("keyspace", "create", "unrelated")
         site.cli(*self.mirror, "--once")
         users = [self.shop, self.add_user(standby, "local"), revoked, deleted, demoted, self.client]
-        self.assertEqual(self.reads(*users), [True] * 6)
+        self.assert_reads(users)
         site.cli("revoke", "--cert", revoked["FLOTILLA_CERT"])
         site.cli("user", "delete", "deleted", "--yes")
         site.cli("revoke", "demoted", "--keyspace", "orders")
         site.cli("access", "set", "--mode", "enforce")
         site.cli(*self.mirror, "--once")
         self.assertIn("keep their rights: local\n", standby.run("mirror", "promote").stdout)
-        self.assertEqual(self.reads(*users), [True] * 2 + [False] * 4)
+        self.assert_reads(users[:2], refused=users[2:])
         standby.cli(*ORDERS, "kv", "put", "k", "sent", variables=self.shop)
 
         # The way back revives nothing that was deleted meanwhile, or names it.

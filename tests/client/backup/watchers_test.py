@@ -69,6 +69,7 @@ class WatchersTest(unittest.TestCase):
         site.cli("mirror", "--to", target.pd, "--once")
         site.cli(*TXN, "kv", "put", "lost", "1")
         last = revision(site)
+        await_that("the standby's timestamps have passed it", lambda: int(revision(target)) > int(last))
         target.cli("mirror", "promote")
         self.assert_refused(target, last, "from another cluster")
 
