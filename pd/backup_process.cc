@@ -2,7 +2,6 @@
 
 #include <fcntl.h>
 #include <signal.h>
-#include <spawn.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -23,6 +22,7 @@
 #include "absl/strings/strip.h"
 #include "common/base/file_descriptor.h"
 #include "common/base/utf8.h"
+#include "common/env/child_process.h"
 
 namespace flotilla::pd {
 namespace {
@@ -55,17 +55,17 @@ class ExitStatusKeeper {
 
 class BackupProcess final : public BackupRun {
  public:
-  BackupProcess(std::vector<std::string> arguments, std::shared_ptr<ExitStatusKeeper> keeper)
+  BackupProcess(const std::vector<std::string>& arguments, std::shared_ptr<ExitStatusKeeper> keeper)
       : keeper_(std::move(keeper)) {
-    const int error = Spawn(arguments);
-    if (error == 0) {
+    const absl::StatusOr<pid_t> pid = Spawn(arguments);
+    if (pid.ok()) {
+      pid_ = *pid;
       keeper_->children.insert(pid_);
       return;
     }
-    pid_ = 0;
-    message_ = absl::StrCat("cannot start ", arguments.front(), ": ",
-                            std::generic_category().message(error),
-                            error == ENOENT ? "; install it beside flotilla-pd" : "");
+    message_ =
+        absl::StrCat("cannot start ", arguments.front(), ": ", pid.status().message(),
+                     absl::IsNotFound(pid.status()) ? "; install it beside flotilla-pd" : "");
   }
   // A backup can be resumed after a kill at any moment.
   ~BackupProcess() override {
@@ -96,32 +96,14 @@ class BackupProcess final : public BackupRun {
   }
 
  private:
-  // Returns an errno.
-  int Spawn(std::vector<std::string>& arguments) {
+  absl::StatusOr<pid_t> Spawn(const std::vector<std::string>& arguments) {
     std::array<int, 2> ends{};
-    if (pipe2(ends.data(), O_CLOEXEC | O_NONBLOCK) != 0) return errno;
+    if (pipe2(ends.data(), O_CLOEXEC | O_NONBLOCK) != 0) {
+      return absl::UnavailableError(std::generic_category().message(errno));
+    }
     errors_ = FileDescriptor(ends[0]);
     const FileDescriptor theirs(ends[1]);
-    std::vector<char*> pointers(arguments.size() + 1);
-    for (size_t i = 0; i < arguments.size(); ++i) pointers[i] = arguments[i].data();
-    posix_spawn_file_actions_t actions;
-    posix_spawn_file_actions_init(&actions);
-    posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-    posix_spawn_file_actions_addopen(&actions, STDOUT_FILENO, "/dev/null", O_WRONLY, 0);
-    posix_spawn_file_actions_adddup2(&actions, theirs.get(), STDERR_FILENO);
-    // It must keep neither PD's ports nor the lock of its data directory.
-    posix_spawn_file_actions_addclosefrom_np(&actions, STDERR_FILENO + 1);
-    posix_spawnattr_t attributes;
-    posix_spawnattr_init(&attributes);
-    sigset_t none;
-    sigemptyset(&none);
-    posix_spawnattr_setsigmask(&attributes, &none);
-    posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
-    const int error =
-        posix_spawn(&pid_, pointers[0], &actions, &attributes, pointers.data(), environ);
-    posix_spawn_file_actions_destroy(&actions);
-    posix_spawnattr_destroy(&attributes);
-    return error;
+    return env::StartChild(arguments, {.errors = theirs.get(), .closes_other_files = true});
   }
 
   // The end of the output says why it has failed.
@@ -163,7 +145,7 @@ std::function<std::unique_ptr<BackupRun>(const backup::v1::Schedule&, bool is_lo
     all.push_back(schedule.name());
     auto keeper = shared.expired() ? std::make_shared<ExitStatusKeeper>() : shared.lock();
     shared = keeper;
-    return std::make_unique<BackupProcess>(std::move(all), std::move(keeper));
+    return std::make_unique<BackupProcess>(all, std::move(keeper));
   };
 }
 

@@ -1,23 +1,17 @@
 #include "client/backup/s3/aws_credentials.h"
 
-#include <fcntl.h>
-#include <poll.h>
-#include <signal.h>
-#include <spawn.h>
 #include <spdlog/fmt/fmt.h>
-#include <sys/wait.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <chrono>
 #include <nlohmann/json.hpp>
 #include <pugixml.hpp>
 
-#include "absl/cleanup/cleanup.h"
 #include "absl/strings/ascii.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 #include "common/base/units.h"
+#include "common/env/child_process.h"
 
 namespace flotilla::backup {
 namespace {
@@ -40,60 +34,13 @@ absl::StatusOr<AwsKeys> Checked(AwsKeys keys, const std::string& expiry, std::st
   return keys;
 }
 
-// Starts the command with a shell, in a process group of its own. Returns -1 if that fails.
-pid_t SpawnShell(const std::string& command, int output) {
-  posix_spawn_file_actions_t actions;
-  posix_spawn_file_actions_init(&actions);
-  posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-  posix_spawn_file_actions_adddup2(&actions, output, STDOUT_FILENO);
-  posix_spawnattr_t attributes;
-  posix_spawnattr_init(&attributes);
-  sigset_t none;
-  sigemptyset(&none);
-  posix_spawnattr_setsigmask(&attributes, &none);
-  posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETPGROUP);
-  std::string words[] = {"sh", "-c", command};
-  char* const arguments[] = {words[0].data(), words[1].data(), words[2].data(), nullptr};
-  pid_t child = -1;
-  if (posix_spawn(&child, "/bin/sh", &actions, &attributes, arguments, environ) != 0) child = -1;
-  posix_spawnattr_destroy(&attributes);
-  posix_spawn_file_actions_destroy(&actions);
-  return child;
-}
-
 absl::StatusOr<std::string> OutputOfProcess(const std::string& command, const CurlClient& http) {
-  constexpr int kPollMs = 20;
-  int ends[2];
-  if (pipe2(ends, O_CLOEXEC) != 0) return absl::UnavailableError("no pipe for credential_process");
-  const pid_t child = SpawnShell(command, ends[1]);
-  close(ends[1]);
-  const absl::Cleanup close_pipe = [&ends] { close(ends[0]); };
-  if (child < 0) return absl::FailedPreconditionError("credential_process does not start");
   const env::Instant began = env::SystemClock().Now();
-  std::string output;
-  pollfd pipe{ends[0], POLLIN, 0};
-  int code = 0;
-  for (bool has_ended = false; output.size() <= kMaxCredentialsBytes && !http.MustAbort(began) &&
-                               env::SystemClock().Now() < began + kProcessTime;) {
-    // Under a parent that ignores SIGCHLD this fails once the child has ended, and the code stays
-    // 0.
-    has_ended = has_ended || waitpid(child, &code, WNOHANG) != 0;
-    if (poll(&pipe, 1, has_ended ? 0 : kPollMs) > 0) {
-      char bytes[4096];
-      const ssize_t count = read(pipe.fd, bytes, sizeof(bytes));
-      if (count > 0) output.append(bytes, static_cast<size_t>(count));
-      if (count <= 0) pipe.fd = -1;
-    } else if (has_ended) {
-      if (code == 0) return output;
-      return absl::FailedPreconditionError("credential_process has failed");
-    }
-  }
-  kill(-child, SIGKILL);
-  waitpid(child, nullptr, 0);
-  if (http.MustAbort(began)) return absl::CancelledError("interrupted");
+  absl::StatusOr<std::string> output = env::RunCommand(
+      command, {kProcessTime, kMaxCredentialsBytes}, [&] { return http.MustAbort(began); });
+  if (output.ok() || absl::IsCancelled(output.status())) return output;
   return absl::FailedPreconditionError(
-      fmt::format("credential_process has not ended within {} s and {} bytes of output",
-                  kProcessTime.count(), kMaxCredentialsBytes));
+      fmt::format("credential_process has failed: {}", FromAbsl(output.status().message())));
 }
 
 absl::StatusOr<AwsKeys> KeysFromProcess(const std::string& command, const CurlClient& http) {

@@ -5,7 +5,6 @@
 #include <poll.h>
 #include <pwd.h>
 #include <signal.h>
-#include <spawn.h>
 #include <spdlog/fmt/fmt.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
@@ -21,6 +20,10 @@
 #include <fstream>
 #include <sstream>
 #include <system_error>
+
+#include "common/base/bytes.h"
+#include "common/base/file_descriptor.h"
+#include "common/env/child_process.h"
 
 namespace flotilla::cli {
 namespace {
@@ -60,36 +63,15 @@ std::vector<std::string> ArgumentsOf(const std::string& pid) {
 
 absl::StatusOr<int> PosixProcesses::Spawn(const std::vector<std::string>& arguments,
                                           const std::string& log_file) {
-  std::vector<char*> pointers;
-  pointers.reserve(arguments.size() + 1);
-  for (const std::string& argument : arguments) {
-    pointers.push_back(const_cast<char*>(argument.c_str()));
-  }
-  pointers.push_back(nullptr);
-
-  posix_spawn_file_actions_t actions;
-  posix_spawn_file_actions_init(&actions);
-  posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-  posix_spawn_file_actions_addopen(&actions, STDOUT_FILENO, log_file.c_str(),
-                                   O_WRONLY | O_CREAT | O_APPEND, 0644);
-  posix_spawn_file_actions_adddup2(&actions, STDOUT_FILENO, STDERR_FILENO);
-  posix_spawnattr_t attributes;
-  posix_spawnattr_init(&attributes);
-  // The child must not inherit this process's blocked signals.
-  sigset_t none;
-  sigemptyset(&none);
-  posix_spawnattr_setsigmask(&attributes, &none);
-  posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSID);
-
-  pid_t pid = 0;
-  const int error = posix_spawn(&pid, pointers[0], &actions, &attributes, pointers.data(), environ);
-  posix_spawn_file_actions_destroy(&actions);
-  posix_spawnattr_destroy(&attributes);
-  if (error != 0) {
-    return absl::UnknownError(fmt::format("cannot start {}: {}", arguments.front(),
-                                          std::generic_category().message(error)));
-  }
-  return pid;
+  const auto failure = [&arguments](std::string_view cause) {
+    return absl::UnknownError(fmt::format("cannot start {}: {}", arguments.front(), cause));
+  };
+  const FileDescriptor log(open(log_file.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644));
+  if (!log.valid()) return failure(std::generic_category().message(errno));
+  const absl::StatusOr<pid_t> pid =
+      env::StartChild(arguments, {log.get(), log.get(), env::ChildOptions::Group::kOwnSession});
+  if (!pid.ok()) return failure(FromAbsl(pid.status().message()));
+  return *pid;
 }
 
 bool PosixProcesses::IsAlive(int pid) {
