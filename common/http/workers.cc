@@ -8,12 +8,12 @@
 
 namespace flotilla::http {
 
-Workers::Workers(int threads, size_t max_waiting)
+Workers::Workers(int threads, size_t max_waiting, const char* thread_name)
     : max_waiting_(max_waiting), free_threads_(threads) {
   CHECK(threads > 0);
   for (int i = 0; i < threads; ++i) {
     threads_.emplace_back([this] { Run(); });
-    pthread_setname_np(threads_.back().native_handle(), "http-handler");
+    pthread_setname_np(threads_.back().native_handle(), thread_name);
   }
 }
 
@@ -35,9 +35,11 @@ void Workers::Hold(bool held) {
 
 void Workers::Stop() {
   {
+    // They are destroyed after the lock is released, because a dropped call responds.
+    std::deque<Task> dropped;
     MutexLock lock(mutex_);
     stopped_ = true;
-    waiting_.clear();
+    dropped.swap(waiting_);
   }
   changed_.NotifyAll();
   for (std::thread& thread : threads_) thread.join();
@@ -55,7 +57,7 @@ void Workers::Run() {
       waiting_.pop_front();
       --free_threads_;
     }
-    task();
+    std::move(task)();
     MutexLock lock(mutex_);
     ++free_threads_;
   }

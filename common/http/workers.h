@@ -7,19 +7,19 @@
 
 #include <cstddef>
 #include <deque>
-#include <functional>
 #include <thread>
 #include <vector>
 
+#include "absl/functional/any_invocable.h"
 #include "common/base/mutex.h"
 
 namespace flotilla::http {
 
 class Workers {
  public:
-  using Task = std::function<void()>;
+  using Task = absl::AnyInvocable<void() &&>;
 
-  Workers(int threads, size_t max_waiting);
+  Workers(int threads, size_t max_waiting, const char* thread_name = "http-handler");
   // REQUIRES: Stop was called.
   ~Workers();
 

@@ -6,27 +6,20 @@
 #define FLOTILLA_CLIENT_WEB_DATA_JSON_THREAD_H_
 
 #include <cstddef>
-#include <deque>
-#include <string_view>
-#include <utility>
 
-#include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
-#include "common/base/mutex.h"
-#include "common/env/clock.h"
-#include "common/env/stage.h"
-#include "common/env/thread_scheduler.h"
+#include "common/http/workers.h"
 #include "common/metrics/registry.h"
 
 namespace flotilla::web::data {
 
-class JsonThread final : private env::Stage {
+class JsonThread {
  public:
-  using Task = absl::AnyInvocable<void() &&>;
+  using Task = http::Workers::Task;
 
-  // `clock` and `metrics` must outlive it.
-  JsonThread(const env::Clock* clock, metrics::Registry* metrics);
-  ~JsonThread() override { Stop(); }
+  // `metrics` must outlive it.
+  explicit JsonThread(metrics::Registry* metrics);
+  ~JsonThread() { Stop(); }
 
   // Runs a task about few `bytes` at once, on the caller's thread.
   void Run(size_t bytes, Task task);
@@ -34,19 +27,11 @@ class JsonThread final : private env::Stage {
   // and too many bytes are waiting.
   absl::Status TryRun(size_t bytes, Task task);
   // Drops waiting tasks, and later ones. Idempotent.
-  void Stop();
+  void Stop() { thread_.Stop(); }
 
  private:
-  std::string_view name() const override { return "web-json"; }
-  bool RunOnce() override;
-
-  metrics::Gauge& waiting_;
-  Mutex mutex_;
-  std::deque<std::pair<size_t, Task>> tasks_ ABSL_GUARDED_BY(mutex_);
-  size_t bytes_ ABSL_GUARDED_BY(mutex_) = 0;
-  bool is_stopped_ ABSL_GUARDED_BY(mutex_) = false;
-  env::ThreadScheduler scheduler_;
-  env::Waker* const waker_;
+  metrics::Gauge& waiting_bytes_;
+  http::Workers thread_;
 };
 
 }  // namespace flotilla::web::data

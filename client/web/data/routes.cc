@@ -21,7 +21,7 @@ constexpr size_t kMaxHeldValueBytes = 256 << 20;
 // What all requests for data share.
 struct DataResources {
   explicit DataResources(const Services& services)
-      : json_thread(services.clock, services.metrics),
+      : json_thread(services.metrics),
         values(std::make_shared<MemoryBudget>(
             kMaxHeldValueBytes, "values",
             &services.metrics->AddGauge(

@@ -274,9 +274,8 @@ TEST(DataTlsTest, AnExportRequiresChunks) {
 }
 
 TEST(JsonThreadTest, RefusesLargeTasksWhileTooManyBytesWait) {
-  const env::SystemClock clock;
   metrics::Registry registry;
-  data::JsonThread thread(&clock, &registry);
+  data::JsonThread thread(&registry);
   pdclient::StatusWaiter gate;
   pdclient::StatusWaiter drained;
   thread.Run(1 << 20, [&gate] { gate.Wait().IgnoreError(); });
