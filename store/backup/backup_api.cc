@@ -12,7 +12,7 @@
 #include "common/env/process.h"
 #include "common/errors/errors.h"
 #include "store/operation/fence.h"
-#include "store/txn/records.h"
+#include "store/txn/imported_version.h"
 
 namespace flotilla::store {
 namespace {
@@ -52,20 +52,6 @@ class ExportSink final : public PieceSink {
   std::string rows_;
   size_t largest_bytes_ = 0;
 };
-
-// The key has no other records, because the fence has cleared its range.
-void PutCommitted(WriteCommand& command, const std::string& engine_key, std::string_view value,
-                  const backup::v1::Fence& fence) {
-  txn::CommitRecord record{.start_ts = fence.start_ts(), .commit_ts = fence.commit_ts()};
-  record.has_long_value = value.size() > txn::kMaxShortValueBytes;
-  if (record.has_long_value) {
-    command.Put(engine::ColumnFamily::kDefault,
-                txn::TaggedKey(engine_key, txn::Tag::kValue, fence.start_ts()), value);
-  } else {
-    record.short_value = value;
-  }
-  command.Put(engine::ColumnFamily::kWrite, engine_key, txn::EncodeRecord(record));
-}
 
 // The engine keys of the request in the region.
 absl::StatusOr<std::vector<KeyRange>> RangesOf(const KeyCodec& codec,
@@ -259,7 +245,9 @@ absl::StatusOr<std::string> BackupApi::WriteFor(const backup::v1::ImportRequest&
       engine_key.clear();
       codec.Encode(key, engine_key);
       RETURN_IF_ERROR(region.CheckKey(engine_key));
-      PutCommitted(command, engine_key, row.value, fence);
+      // The fence has cleared the range.
+      txn::RestoreVersion(engine_key, row.value, fence.start_ts(), fence.commit_ts(),
+                          [&command](auto... record) { command.Put(record...); });
     } else {
       RETURN_IF_ERROR(codec.CheckRawKey(request.context(), key));
       RETURN_IF_ERROR(region.CheckKey(command.Put(codec, key, row.value, row.expire_at_ms)));

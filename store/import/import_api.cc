@@ -91,11 +91,12 @@ absl::Status CheckSpool(const Spool* spool, const SSTMeta& asked, const Region& 
 }
 
 absl::StatusOr<std::string> CommandForPiece(const engine::KvEngine& engine,
-                                            const std::vector<ImportedPair>& pairs,
+                                            const std::vector<txn::ImportedPair>& pairs,
                                             txn::Timestamp now, uint64_t region_version) {
   txn::Reader reader(engine);
   txn::Writes writes;
-  for (const ImportedPair& pair : pairs) RETURN_IF_ERROR(ImportVersion(reader, pair, now, &writes));
+  for (const txn::ImportedPair& pair : pairs)
+    RETURN_IF_ERROR(ImportVersion(reader, pair, now, &writes));
   if (writes.operations.empty()) return "";
   WriteCommand command(region_version, 0);
   for (const auto& [cf, key, value] : writes.operations) {
@@ -118,7 +119,7 @@ struct ImportApi::Ingestion {
   size_t next = 0;
   // The one that is under way, and its pairs.
   std::string piece;
-  std::vector<ImportedPair> pairs;
+  std::vector<txn::ImportedPair> pairs;
   // Several pieces of a spool may be proposed together.
   bool joins_pieces = true;
 };
@@ -270,7 +271,7 @@ absl::Status ImportApi::ProposePiece(const IngestionPtr& ingestion) {
   ASSIGN_OR_RETURN(command.view, store_.reader->Admit(*command.context, Access::kWrite));
   ASSIGN_OR_RETURN(const uint64_t behind, ReadPieces(*ingestion));
   ASSIGN_OR_RETURN(ingestion->pairs, ParsePiece(ingestion->piece));
-  for (const ImportedPair& pair : ingestion->pairs) {
+  for (const txn::ImportedPair& pair : ingestion->pairs) {
     command.keys.push_back(store_.codec->Encode(pair.key));
   }
   ASSIGN_OR_RETURN(command.permit, runner_.AdmitWrite(ingestion->piece.size(),

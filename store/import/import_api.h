@@ -1,6 +1,6 @@
 // The service ImportSST (proto/tikv/import_sstpb.proto), with which TiDB builds indexes and loads
 // files. Write spools the pairs (upload.h), and Ingest proposes them piece by piece as commits
-// (imported_version.h), which become tables where the range is empty. It is not atomic, but
+// (txn::ImportVersion), which become tables where the range is empty. It is not atomic, but
 // repeating it is harmless.
 //
 // Thread: its own, for the files. The handlers are thread-safe, and never block.

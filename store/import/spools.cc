@@ -23,17 +23,17 @@ absl::Status DamagedSpool(const Spool& spool) {
 
 }  // namespace
 
-void AppendToPiece(std::string& piece, const ImportedPair& pair) {
+void AppendToPiece(std::string& piece, const txn::ImportedPair& pair) {
   PutLengthPrefixed(piece, pair.key);
   PutLengthPrefixed(piece, pair.value);
   PutVarint64(piece, pair.is_deletion ? 1 : 0);
   PutBigEndian64(piece, pair.timestamp);
 }
 
-absl::StatusOr<std::vector<ImportedPair>> ParsePiece(std::string_view piece) {
-  std::vector<ImportedPair> pairs;
+absl::StatusOr<std::vector<txn::ImportedPair>> ParsePiece(std::string_view piece) {
+  std::vector<txn::ImportedPair> pairs;
   while (!piece.empty()) {
-    ImportedPair& pair = pairs.emplace_back();
+    txn::ImportedPair& pair = pairs.emplace_back();
     uint64_t is_deletion = 0;
     if (!GetLengthPrefixed(piece, pair.key) || !GetLengthPrefixed(piece, pair.value) ||
         !GetVarint64(piece, is_deletion) || !GetBigEndian64(piece, pair.timestamp)) {

@@ -21,13 +21,13 @@
 #include "common/env/clock.h"
 #include "common/env/file_system.h"
 #include "common/metrics/registry.h"
-#include "store/import/imported_version.h"
+#include "store/txn/imported_version.h"
 #include "tikv/import_sstpb.pb.h"
 
 namespace flotilla::store {
 
-void AppendToPiece(std::string& piece, const ImportedPair& pair);
-absl::StatusOr<std::vector<ImportedPair>> ParsePiece(std::string_view piece);
+void AppendToPiece(std::string& piece, const txn::ImportedPair& pair);
+absl::StatusOr<std::vector<txn::ImportedPair>> ParsePiece(std::string_view piece);
 
 struct Spool {
   enum class State { kWriting, kComplete, kIngesting, kRemoved };

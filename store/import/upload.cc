@@ -114,7 +114,7 @@ class Upload final : public rpc::TypedStreamHandler<WriteRequest, WriteResponse>
     return absl::OkStatus();
   }
 
-  absl::Status Add(const ImportedPair& pair) {
+  absl::Status Add(const txn::ImportedPair& pair) {
     RETURN_IF_ERROR(parts_.codec->CheckTxnKey(context_, pair.key));
     std::string engine_key = parts_.codec->Encode(pair.key);
     if (engine_key <= meta_.range().end() || !declared_.Contains(engine_key)) {
