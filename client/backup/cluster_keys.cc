@@ -12,8 +12,14 @@
 namespace flotilla::backup {
 namespace {
 
-using client::StoreConnection;
 using ExportPiece = client::Piece<v1::ExportResponse>;
+
+constexpr client::StoreMethod<v1::ExportRequest, v1::ExportResponse> kExportMethod(
+    "flotilla.backup.v1.Backups/Export");
+constexpr client::StoreMethod<v1::FenceRequest, v1::FenceResponse> kChangeFenceMethod(
+    "flotilla.backup.v1.Backups/ChangeFence");
+constexpr client::StoreMethod<v1::ImportRequest, v1::ImportResponse> kImportMethod(
+    "flotilla.backup.v1.Backups/Import");
 
 constexpr uint64_t kPieceBytes = 8 * kMiB;
 constexpr size_t kImportBytes = 256 * kKiB;
@@ -110,7 +116,7 @@ StatusTask ClusterKeys::Export(const std::vector<KeyRange>& ranges, uint64_t tim
   if (!is_transactional()) request.set_begun_at(timestamp);
   const client::StreamOptions options{.concurrency = concurrency,
                                       .read_from = client::ReadFrom::kFollower};
-  co_return co_await Walk<&StoreConnection::Export>(ranges, request, options, on_piece);
+  co_return co_await Walk<&kExportMethod>(ranges, request, options, on_piece);
 }
 
 std::vector<std::string> ClusterKeys::BordersOf(const std::vector<KeyRange>& ranges) const {
@@ -138,8 +144,7 @@ TaskOr<bool> ClusterKeys::HasRows(const std::vector<KeyRange>& ranges, uint64_t 
     has_rows |= piece.response.sums().rows() > 0;
     co_return has_rows ? absl::CancelledError("one row is enough") : absl::OkStatus();
   };
-  const absl::Status status =
-      co_await Walk<&StoreConnection::Export>(ranges, request, kSmallPieces, look);
+  const absl::Status status = co_await Walk<&kExportMethod>(ranges, request, kSmallPieces, look);
   if (!has_rows) CO_RETURN_IF_ERROR(status);
   co_return has_rows;
 }
@@ -156,7 +161,7 @@ TaskOr<v1::Sums> ClusterKeys::Sum(const KeyRange& range, uint64_t timestamp,
   const std::vector<KeyRange> ranges = {range};
   // Several parts are summed side by side already.
   const client::StreamOptions options{.concurrency = 2};
-  CO_RETURN_IF_ERROR(co_await Walk<&StoreConnection::Export>(ranges, request, options, add));
+  CO_RETURN_IF_ERROR(co_await Walk<&kExportMethod>(ranges, request, options, add));
   co_return sums;
 }
 
@@ -169,7 +174,7 @@ StatusTask ClusterKeys::ChangeFences(const std::vector<KeyRange>& ranges,
   if (wanted.has_value()) *request.mutable_wanted() = *wanted;
   request.set_is_for_region(is_for_regions_);
   request.set_transactional(is_transactional());
-  co_return co_await Walk<&StoreConnection::ChangeFence>(ranges, request, kSmallPieces, on_piece);
+  co_return co_await Walk<&kChangeFenceMethod>(ranges, request, kSmallPieces, on_piece);
 }
 
 StatusTask ClusterKeys::Import(std::span<const Row> rows, std::string_view frame,
@@ -204,7 +209,7 @@ StatusTask ClusterKeys::Import(std::span<const Row> rows, std::string_view frame
     for (const Row& row : rows.first(count)) PutRow(bytes, row);
   };
   const auto send = [&](auto done) {
-    client::PieceCall<&StoreConnection::Import>::Run(
+    client::PieceCall<&kImportMethod>::Run(
         source_, ToRequestRange({std::string(rows.front().key), ""}), request, fit, done);
   };
   while (!rows.empty()) {

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "client/backup/archive.h"
+#include "flotilla/feed.pb.h"
 
 namespace flotilla::backup {
 

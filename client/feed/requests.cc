@@ -6,6 +6,11 @@
 namespace flotilla::feed {
 namespace {
 
+constexpr client::StoreMethod<v1::ReadRequest, v1::ReadResponse> kReadChangesMethod(
+    "flotilla.feed.v1.Feeds/Read");
+constexpr client::StoreMethod<v1::WaitRequest, v1::WaitResponse> kAwaitChangesMethod(
+    "flotilla.feed.v1.Feeds/Wait", client::UntypedStoreMethod::Kind::kLongWait);
+
 class WaitOp final : public client::RegionOp {
  public:
   WaitOp(client::Core* core, v1::WaitRequest request,
@@ -22,7 +27,7 @@ class WaitOp final : public client::RegionOp {
     // A wait is not retried. The read that follows its failure finds the new leader.
     if (budget().retries() > 0) return Finish(absl::UnavailableError(""));
     deadline += std::chrono::milliseconds(request_.wait_ms());
-    store.AwaitChanges(request_, &response_, deadline, std::move(done));
+    store.Call(kAwaitChangesMethod, request_, &response_, deadline, std::move(done));
   }
   const errorpb::Error* region_error() const override { return nullptr; }
   std::string_view command_error() const override { return {}; }
@@ -46,9 +51,9 @@ void ReadPiece(const client::RangeSource& source, v1::ReadRequest request,
                client::RawClient::Callback<Piece> callback) {
   request.set_transactional(source.transactions != nullptr);
   KeyRange span{request.range().start_key(), request.range().end_key()};
-  client::PieceCall<&client::StoreConnection::ReadChanges>::Run(
-      source, std::move(span), std::move(request), &client::SetRange<v1::ReadRequest>,
-      std::move(callback));
+  client::PieceCall<&kReadChangesMethod>::Run(source, std::move(span), std::move(request),
+                                              &client::SetRange<v1::ReadRequest>,
+                                              std::move(callback));
 }
 
 void AwaitChange(client::Core* core, v1::WaitRequest request,

@@ -16,10 +16,14 @@
 #include "client/sdk/range/range_stream.h"
 #include "common/sqlite/select_connection.h"
 #include "flotilla/client/query.h"
+#include "flotilla/query.pb.h"
 
 namespace flotilla::query {
 
-using MapStream = client::RangeStream<&client::StoreConnection::Map>;
+inline constexpr client::StoreMethod<v1::MapRequest, v1::MapResponse> kMapMethod(
+    "flotilla.query.v1.Queries/Map");
+
+using MapStream = client::RangeStream<&kMapMethod>;
 
 class Execution {
  public:

@@ -79,7 +79,7 @@ struct SplitParts {
 };
 
 // Splits the region that holds the first of some keys at all of them that it holds.
-class SplitOp final : public TypedRegionOp<&StoreConnection::SplitRegion> {
+class SplitOp final : public TypedRegionOp<&methods::kSplitRegion> {
  public:
   using Done = absl::AnyInvocable<void(absl::StatusOr<SplitParts>) &&>;
 

@@ -81,7 +81,7 @@ struct KeysSpec : StoreCall<kCall> {
   static void Add(const Item& item, Request& request) { request.add_keys(item); }
 };
 
-struct BatchGetSpec : KeysSpec<&StoreConnection::RawBatchGet> {
+struct BatchGetSpec : KeysSpec<&methods::kRawBatchGet> {
   using Result = RawClient::Pairs;
 
   static absl::Status Merge(const KeyCodec& codec, Response& response, Result& result) {
@@ -93,7 +93,7 @@ struct BatchGetSpec : KeysSpec<&StoreConnection::RawBatchGet> {
   }
 };
 
-struct BatchPutSpec : StoreCall<&StoreConnection::RawBatchPut> {
+struct BatchPutSpec : StoreCall<&methods::kRawBatchPut> {
   using Result = NoResult;
   using Item = TimedPair;
 
@@ -110,7 +110,7 @@ struct BatchPutSpec : StoreCall<&StoreConnection::RawBatchPut> {
   static absl::Status Merge(const KeyCodec&, Response&, Result&) { return absl::OkStatus(); }
 };
 
-struct BatchDeleteSpec : KeysSpec<&StoreConnection::RawBatchDelete> {
+struct BatchDeleteSpec : KeysSpec<&methods::kRawBatchDelete> {
   using Result = NoResult;
 
   static absl::Status Merge(const KeyCodec&, Response&, Result&) { return absl::OkStatus(); }

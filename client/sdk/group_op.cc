@@ -11,9 +11,15 @@
 #include "common/base/bytes.h"
 #include "common/base/key_group.h"
 #include "common/base/status_macros.h"
+#include "flotilla/group.pb.h"
 
 namespace flotilla::client {
 namespace {
+
+constexpr StoreMethod<group::v1::GetRequest, group::v1::GetResponse> kGroupGetMethod(
+    "flotilla.group.v1.Groups/Get");
+constexpr StoreMethod<group::v1::WriteRequest, group::v1::WriteResponse> kGroupWriteMethod(
+    "flotilla.group.v1.Groups/Write", UntypedStoreMethod::Kind::kLimitedSize);
 
 // The store checks the same; a refusal here needs no route and can name the keys.
 absl::Status CheckGroupKeys(const KeyCodec& codec, const std::vector<std::string_view>& keys) {
@@ -135,7 +141,7 @@ void RawClientImpl::GroupGetAsync(std::vector<std::string> keys, CallOptions opt
   if (!status.ok()) return std::move(callback)(std::move(status));
   group::v1::GetRequest request;
   for (const std::string& key : keys) request.add_keys(core_->codec().ToRequestKey(key));
-  auto* op = new GroupOp<&StoreConnection::GroupGet, std::vector<Value>>(
+  auto* op = new GroupOp<&kGroupGetMethod, std::vector<Value>>(
       {core_, Operation::kGroupGet}, Effect::kRead, options, std::move(request),
       std::move(callback));
   op->Start();
@@ -166,7 +172,7 @@ void RawClientImpl::GroupCompareAndSwapAsync(std::vector<GroupCondition> conditi
     if (given.value) mutation.set_value(*std::move(given.value));
     mutation.set_ttl_seconds(static_cast<uint64_t>(given.ttl.count()));
   }
-  auto* op = new GroupOp<&StoreConnection::GroupWrite, GroupCasResult>(
+  auto* op = new GroupOp<&kGroupWriteMethod, GroupCasResult>(
       {core_, Operation::kGroupWrite}, Effect::kOnceWrite, options, std::move(request),
       std::move(callback));
   op->Start();

@@ -12,6 +12,7 @@
 #include "common/rpc/channel.h"
 #include "common/rpc/event_loop.h"
 #include "common/rpc/store_commands.h"
+#include "flotilla/data_set.pb.h"
 #include "grpc/health.pb.h"
 
 namespace flotilla::client {
@@ -69,78 +70,23 @@ class GrpcStoreConnector::Connection final : public StoreConnection {
   Connection(const Parts& parts, std::string address, const env::Random& random)
       : parts_(parts), address_(std::move(address)), random_(random) {}
 
-#define FLOTILLA_CALL(COST, NAME, MESSAGE, FIELD)                                           \
-  void NAME(const kvrpcpb::MESSAGE##Request& request, kvrpcpb::MESSAGE##Response* response, \
-            env::Instant deadline, rpc::Done done) override {                               \
-    Call<&BatchRequest::mutable_##FIELD, &BatchResponse::mutable_##FIELD>(                  \
-        "tikvpb.Tikv/" #NAME, request, response, deadline, std::move(done));                \
-  }
-  FLOTILLA_STREAM_COMMANDS(FLOTILLA_CALL)
-#undef FLOTILLA_CALL
-
-#define FLOTILLA_CALL(COST, NAME, MESSAGE)                                                  \
-  void NAME(const kvrpcpb::MESSAGE##Request& request, kvrpcpb::MESSAGE##Response* response, \
-            env::Instant deadline, rpc::Done done) override {                               \
-    Unary("tikvpb.Tikv/" #NAME, request, response, deadline, std::move(done));              \
-  }
-  FLOTILLA_UNARY_COMMANDS(FLOTILLA_CALL)
-#undef FLOTILLA_CALL
-
-  void ScanWithTtl(const kvrpcpb::RawScanRequest& request, dataset::v1::ScanResponse* response,
+  void CallUntyped(UntypedStoreMethod method, const Message& request, Message* response,
                    env::Instant deadline, rpc::Done done) override {
-    CallMethod("flotilla.dataset.v1.DataSets/Scan", request, response, deadline, std::move(done));
+    using Kind = UntypedStoreMethod::Kind;
+    if (method.kind == Kind::kLimitedSize && request.ByteSizeLong() > kLargeBytes) {
+      return CallIfItFits(method, request, response, deadline, std::move(done));
+    }
+#define FLOTILLA_STREAM(COST, NAME, MESSAGE, FIELD)                                       \
+  if (uses_batch() && method.name == methods::k##NAME.name) {                             \
+    return CallOnStream<&BatchRequest::mutable_##FIELD, &BatchResponse::mutable_##FIELD>( \
+        static_cast<const kvrpcpb::MESSAGE##Request&>(request),                           \
+        static_cast<kvrpcpb::MESSAGE##Response*>(response), deadline, std::move(done));   \
   }
-  void HashRange(const dataset::v1::ChecksumRequest& request,
-                 dataset::v1::ChecksumResponse* response, env::Instant deadline,
-                 rpc::Done done) override {
-    CallMethod("flotilla.dataset.v1.DataSets/Checksum", request, response, deadline,
-               std::move(done));
-  }
-  void HashTxnRange(const dataset::v1::TxnChecksumRequest& request,
-                    dataset::v1::ChecksumResponse* response, env::Instant deadline,
-                    rpc::Done done) override {
-    CallMethod("flotilla.dataset.v1.DataSets/TxnChecksum", request, response, deadline,
-               std::move(done));
-  }
-  void GroupGet(const group::v1::GetRequest& request, group::v1::GetResponse* response,
-                env::Instant deadline, rpc::Done done) override {
-    CallMethod("flotilla.group.v1.Groups/Get", request, response, deadline, std::move(done));
-  }
-  void GroupWrite(const group::v1::WriteRequest& request, group::v1::WriteResponse* response,
-                  env::Instant deadline, rpc::Done done) override {
-    Unary("flotilla.group.v1.Groups/Write", request, response, deadline, std::move(done));
-  }
-  void Map(const query::v1::MapRequest& request, query::v1::MapResponse* response,
-           env::Instant deadline, rpc::Done done) override {
-    CallMethod("flotilla.query.v1.Queries/Map", request, response, deadline, std::move(done));
-  }
-  void Export(const backup::v1::ExportRequest& request, backup::v1::ExportResponse* response,
-              env::Instant deadline, rpc::Done done) override {
-    CallMethod("flotilla.backup.v1.Backups/Export", request, response, deadline, std::move(done));
-  }
-  void ChangeFence(const backup::v1::FenceRequest& request, backup::v1::FenceResponse* response,
-                   env::Instant deadline, rpc::Done done) override {
-    CallMethod("flotilla.backup.v1.Backups/ChangeFence", request, response, deadline,
-               std::move(done));
-  }
-  void Import(const backup::v1::ImportRequest& request, backup::v1::ImportResponse* response,
-              env::Instant deadline, rpc::Done done) override {
-    CallMethod("flotilla.backup.v1.Backups/Import", request, response, deadline, std::move(done));
+    FLOTILLA_STREAM_COMMANDS(FLOTILLA_STREAM)
+#undef FLOTILLA_STREAM
+    CallUnary(method, request, response, deadline, std::move(done));
   }
 
-  void ReadChanges(const feed::v1::ReadRequest& request, feed::v1::ReadResponse* response,
-                   env::Instant deadline, rpc::Done done) override {
-    CallMethod("flotilla.feed.v1.Feeds/Read", request, response, deadline, std::move(done));
-  }
-  void AwaitChanges(const feed::v1::WaitRequest& request, feed::v1::WaitResponse* response,
-                    env::Instant deadline, rpc::Done done) override {
-    const std::shared_ptr<const int> lane = TakeLaneForWait();
-    auto end = [lane, done = std::move(done)](absl::Status status) mutable {
-      std::move(done)(std::move(status));
-    };
-    CallMethod("flotilla.feed.v1.Feeds/Wait", request, response, deadline, std::move(end),
-               parts_.pool->Get(address_, *lane));
-  }
   void Open() override {
     const Line line = LineOf(nullptr);
     if (line.channel == nullptr) return;
@@ -215,13 +161,10 @@ class GrpcStoreConnector::Connection final : public StoreConnection {
                                    std::chrono::milliseconds(1));
   }
 
-  // A command that the stream knows: by its arms of the stream's messages, or as a unary call.
+  // The arms are the command's fields in the messages of the stream.
   template <auto kRequestArm, auto kResponseArm, typename Request, typename Response>
-  void Call(const char* method, const Request& request, Response* response, env::Instant deadline,
-            rpc::Done done) {
-    if (!uses_batch() || request.ByteSizeLong() > kLargeBytes) {
-      return Unary(method, request, response, deadline, std::move(done));
-    }
+  void CallOnStream(const Request& request, Response* response, env::Instant deadline,
+                    rpc::Done done) {
     RpcThreads::Turn turn = TakeTurn();
     const std::shared_ptr<rpc::BatchClient> stream = LineOf(turn.get()).stream;
     if (stream == nullptr) return std::move(done)(ShutDown());
@@ -237,43 +180,39 @@ class GrpcStoreConnector::Connection final : public StoreConnection {
                  });
   }
 
-  template <typename Request, typename Response>
-  void Unary(const char* method, const Request& request, Response* response, env::Instant deadline,
-             rpc::Done done) {
-    const size_t bytes = request.ByteSizeLong();
-    if (bytes <= kLargeBytes) {
-      return CallMethod(method, request, response, deadline, std::move(done));
-    }
+  void CallIfItFits(UntypedStoreMethod method, const Message& request, Message* response,
+                    env::Instant deadline, rpc::Done done) {
     auto limits = std::make_shared<dataset::v1::GetLimitsResponse>();
-    CallMethod("flotilla.dataset.v1.DataSets/GetLimits", dataset::v1::GetLimitsRequest(),
-               limits.get(), deadline,
-               [this, method, bytes, &request, response, deadline, limits,
-                done = std::move(done)](const absl::Status& answer) mutable {
-                 absl::Status status = CheckSize(bytes, answer, limits->max_write_bytes());
-                 if (!status.ok()) return std::move(done)(rpc::MarkNotExecuted(std::move(status)));
-                 CallMethod(method, request, response, deadline, std::move(done));
-               });
+    CallUnary({"flotilla.dataset.v1.DataSets/GetLimits"}, dataset::v1::GetLimitsRequest(),
+              limits.get(), deadline,
+              [this, method, &request, response, deadline, limits,
+               done = std::move(done)](const absl::Status& answer) mutable {
+                absl::Status status =
+                    CheckSize(request.ByteSizeLong(), answer, limits->max_write_bytes());
+                if (!status.ok()) return std::move(done)(rpc::MarkNotExecuted(std::move(status)));
+                CallUnary(method, request, response, deadline, std::move(done));
+              });
   }
 
-  template <typename Request, typename Response>
-  void CallMethod(const std::string& method, const Request& request, Response* response,
-                  env::Instant deadline, rpc::Done done,
-                  const std::shared_ptr<rpc::Channel>& own_channel = nullptr) {
+  void CallUnary(UntypedStoreMethod method, const Message& request, Message* response,
+                 env::Instant deadline, rpc::Done done) {
+    const bool is_wait = method.kind == UntypedStoreMethod::Kind::kLongWait;
     // A wait is no load for a thread.
-    RpcThreads::Turn turn = own_channel == nullptr ? TakeTurn() : nullptr;
+    RpcThreads::Turn turn = is_wait ? nullptr : TakeTurn();
     const Line line = LineOf(turn.get());
     if (line.channel == nullptr) return std::move(done)(ShutDown());
-    rpc::CallOptions options;
-    options.timeout = TimeUntil(deadline);
-    rpc::CallUnary<Response>(line.loop, own_channel != nullptr ? own_channel : line.channel, method,
-                             request, options,
-                             [response, turn = std::move(turn),
-                              done = std::move(done)](absl::StatusOr<Response> answer) mutable {
-                               turn.reset();
-                               if (!answer.ok()) return std::move(done)(FromUnary(answer.status()));
-                               response->Swap(&*answer);
-                               std::move(done)(absl::OkStatus());
-                             });
+    const std::shared_ptr<const int> lane = is_wait ? TakeLaneForWait() : nullptr;
+    auto on_answer = [response, lane, turn = std::move(turn), done = std::move(done)](
+                         const absl::Status& status,
+                         const std::unique_ptr<Message>& answer) mutable {
+      turn.reset();
+      if (!status.ok()) return std::move(done)(FromUnary(status));
+      response->GetReflection()->Swap(response, answer.get());
+      std::move(done)(absl::OkStatus());
+    };
+    line.loop->CallUnary(is_wait ? parts_.pool->Get(address_, *lane) : line.channel, method.name,
+                         request, std::unique_ptr<Message>(response->New()),
+                         {.timeout = TimeUntil(deadline)}, std::move(on_answer));
   }
 
   const Parts parts_;

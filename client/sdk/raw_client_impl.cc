@@ -142,7 +142,7 @@ void StartSwap(Core* core, std::string_view key, kvrpcpb::RawCASRequest request,
     }
     return result;
   };
-  StartPoint<&StoreConnection::RawCompareAndSwap>(
+  StartPoint<&methods::kRawCompareAndSwap>(
       core, {Operation::kCompareAndSwap, Effect::kOnceWrite, timeout}, key,
       ResultTo(std::move(callback), read), std::move(request));
 }
@@ -279,8 +279,8 @@ void RawClientImpl::GetAsync(std::string key, CallOptions options, Callback<Valu
   const auto read = [](kvrpcpb::RawGetResponse&& response) {
     return response.not_found() ? Value() : Value(std::move(*response.mutable_value()));
   };
-  StartPoint<&StoreConnection::RawGet>(core_, {Operation::kGet, Effect::kRead, options.timeout},
-                                       key, ResultTo(std::move(callback), read));
+  StartPoint<&methods::kRawGet>(core_, {Operation::kGet, Effect::kRead, options.timeout}, key,
+                                ResultTo(std::move(callback), read));
 }
 
 void RawClientImpl::PutAsync(std::string key, std::string value, WriteOptions options,
@@ -289,14 +289,14 @@ void RawClientImpl::PutAsync(std::string key, std::string value, WriteOptions op
   kvrpcpb::RawPutRequest request;
   request.set_value(std::move(value));
   request.set_ttl(static_cast<uint64_t>(options.ttl.count()));
-  StartPoint<&StoreConnection::RawPut>(core_, {Operation::kPut, EffectOf(options), options.timeout},
-                                       key, StatusTo(std::move(callback)), std::move(request));
+  StartPoint<&methods::kRawPut>(core_, {Operation::kPut, EffectOf(options), options.timeout}, key,
+                                StatusTo(std::move(callback)), std::move(request));
 }
 
 void RawClientImpl::DeleteAsync(std::string key, CallOptions options, StatusCallback callback) {
   if (!BeginCall(core_, CheckKey(key), callback)) return;
   const CallKind kind{Operation::kDelete, Effect::kOnceWrite, options.timeout};
-  StartPoint<&StoreConnection::RawDelete>(core_, kind, key, StatusTo(std::move(callback)));
+  StartPoint<&methods::kRawDelete>(core_, kind, key, StatusTo(std::move(callback)));
 }
 
 void RawClientImpl::CompareAndSwapAsync(std::string key, Value expected, std::string value,
@@ -327,7 +327,7 @@ void RawClientImpl::GetTtlAsync(std::string key, CallOptions options,
                                 : std::optional(std::chrono::seconds(response.ttl()));
   };
   const CallKind kind{Operation::kGetTtl, Effect::kRead, options.timeout};
-  StartPoint<&StoreConnection::RawGetKeyTTL>(core_, kind, key, ResultTo(std::move(callback), read));
+  StartPoint<&methods::kRawGetKeyTTL>(core_, kind, key, ResultTo(std::move(callback), read));
 }
 
 void RawClientImpl::BatchGetAsync(std::vector<std::string> keys, CallOptions options,

@@ -131,7 +131,7 @@ class MessageOp : public Base {
   kvrpcpb::Context* mutable_context() final { return request_.mutable_context(); }
   void Send(StoreConnection& store, env::Instant deadline, rpc::Done done) final {
     response_.Clear();
-    (store.*kMethod)(request_, &response_, deadline, std::move(done));
+    store.Call(*kMethod, request_, &response_, deadline, std::move(done));
   }
   const errorpb::Error* region_error() const final {
     return response_.has_region_error() ? &response_.region_error() : nullptr;

@@ -22,22 +22,27 @@
 #include "common/base/status_macros.h"
 #include "common/errors/errors.h"
 #include "flotilla/client/raw_client.h"
+#include "flotilla/data_set.pb.h"
 
 namespace flotilla::client {
+
+// Stores of release 0.1.0 do not know it.
+inline constexpr StoreMethod<kvrpcpb::RawScanRequest, dataset::v1::ScanResponse> kScanWithTtlMethod(
+    "flotilla.dataset.v1.DataSets/Scan");
 
 // How a kind of row is asked for, and read from an answer.
 template <typename Row>
 struct RowSpec;
 
 template <>
-struct RowSpec<KeyValue> : StoreCall<&StoreConnection::RawScan> {
+struct RowSpec<KeyValue> : StoreCall<&methods::kRawScan> {
   static KeyValue Take(Response& response, int i, std::string_view key) {
     return {std::string(key), std::move(*response.mutable_kvs(i)->mutable_value())};
   }
 };
 
 template <>
-struct RowSpec<TimedPair> : StoreCall<&StoreConnection::ScanWithTtl> {
+struct RowSpec<TimedPair> : StoreCall<&kScanWithTtlMethod> {
   static TimedPair Take(Response& response, int i, std::string_view key) {
     return {std::string(key), std::move(*response.mutable_kvs(i)->mutable_value()),
             i < response.ttls_size() ? response.ttls(i) : 0};

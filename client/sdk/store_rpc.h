@@ -5,6 +5,8 @@
 
 #include <memory>
 #include <string>
+#include <string_view>
+#include <type_traits>
 #include <utility>
 
 #include "absl/status/status.h"
@@ -12,17 +14,41 @@
 #include "common/rpc/channel.h"
 #include "common/rpc/done.h"
 #include "common/rpc/store_commands.h"
-#include "flotilla/backup.pb.h"
-#include "flotilla/data_set.pb.h"
-#include "flotilla/feed.pb.h"
-#include "flotilla/group.pb.h"
-#include "flotilla/query.pb.h"
 #include "tikv/kvrpcpb.pb.h"
 #include "tikv/kvrpcpb_txn.pb.h"
 
 namespace flotilla::client {
 
-// The calls that the client uses: those of the public protocol, and some of our own. Thread-safe.
+struct UntypedStoreMethod {
+  enum class Kind {
+    kPlain,
+    kLimitedSize,  // Before a large request is sent, the store is asked for its limit for writes.
+    kLongWait,     // It gets a connection on which it holds no other calls back.
+  };
+  // As in "package.Service/Method".
+  std::string_view name;
+  Kind kind = Kind::kPlain;
+};
+
+// A unary method of stores. Declare it as a constant beside its caller.
+template <typename RequestType, typename ResponseType>
+struct StoreMethod : UntypedStoreMethod {
+  using Request = RequestType;
+  using Response = ResponseType;
+  constexpr explicit StoreMethod(std::string_view name, Kind kind = Kind::kPlain)
+      : UntypedStoreMethod{name, kind} {}
+};
+
+// The commands of the public protocol, such as kRawGet.
+namespace methods {
+#define FLOTILLA_DECLARE(COST, NAME, MESSAGE, ...)                                             \
+  inline constexpr StoreMethod<kvrpcpb::MESSAGE##Request, kvrpcpb::MESSAGE##Response> k##NAME( \
+      "tikvpb.Tikv/" #NAME, UntypedStoreMethod::Kind::kLimitedSize);
+FLOTILLA_COMMANDS(FLOTILLA_DECLARE)
+#undef FLOTILLA_DECLARE
+}  // namespace methods
+
+// Thread-safe.
 //
 // `request` and `response` live until `done` was called, exactly once and on any thread, at latest
 // soon after `deadline`. A status that is not OK is the RPC's own: kUnavailable and kCancelled for
@@ -30,78 +56,28 @@ namespace flotilla::client {
 // Unless it bears rpc::MarkNotExecuted, the store may have executed the request, or may still.
 class StoreConnection {
  public:
+  using Message = google::protobuf::Message;
+
   virtual ~StoreConnection() = default;
 
   // Connects now instead of with the first request. A failure is not reported.
   virtual void Open() {}
 
   template <typename Request, typename Response>
-  using Method = void (StoreConnection::*)(const Request&, Response*, env::Instant, rpc::Done);
-
-#define FLOTILLA_DECLARE(COST, NAME, MESSAGE, ...)                                               \
-  virtual void NAME(const kvrpcpb::MESSAGE##Request&, kvrpcpb::MESSAGE##Response*, env::Instant, \
-                    rpc::Done done) {                                                            \
-    std::move(done)(absl::UnimplementedError("the store does not know " #NAME));                 \
+  void Call(const StoreMethod<Request, Response>& method, const Request& request,
+            Response* response, env::Instant deadline, rpc::Done done) {
+    CallUntyped(method, request, response, deadline, std::move(done));
   }
-  FLOTILLA_COMMANDS(FLOTILLA_DECLARE)
-#undef FLOTILLA_DECLARE
-
-  // Our own, for data sets. Stores of release 0.1.0 do not know them.
-  virtual void ScanWithTtl(const kvrpcpb::RawScanRequest&, dataset::v1::ScanResponse*, env::Instant,
-                           rpc::Done done) {
-    std::move(done)(absl::UnimplementedError("the store does not know DataSets/Scan"));
-  }
-  virtual void HashRange(const dataset::v1::ChecksumRequest&, dataset::v1::ChecksumResponse*,
-                         env::Instant, rpc::Done done) {
-    std::move(done)(absl::UnimplementedError("the store does not know DataSets/Checksum"));
-  }
-  virtual void HashTxnRange(const dataset::v1::TxnChecksumRequest&, dataset::v1::ChecksumResponse*,
-                            env::Instant, rpc::Done done) {
-    std::move(done)(absl::UnimplementedError("the store does not know DataSets/TxnChecksum"));
-  }
-  // For key groups.
-  virtual void GroupGet(const group::v1::GetRequest&, group::v1::GetResponse*, env::Instant,
-                        rpc::Done done) {
-    std::move(done)(absl::UnimplementedError("the store does not know Groups/Get"));
-  }
-  virtual void GroupWrite(const group::v1::WriteRequest&, group::v1::WriteResponse*, env::Instant,
-                          rpc::Done done) {
-    std::move(done)(absl::UnimplementedError("the store does not know Groups/Write"));
-  }
-  virtual void Map(const query::v1::MapRequest&, query::v1::MapResponse*, env::Instant,
-                   rpc::Done done) {
-    std::move(done)(absl::UnimplementedError("the store does not know Queries/Map"));
-  }
-  virtual void Export(const backup::v1::ExportRequest&, backup::v1::ExportResponse*, env::Instant,
-                      rpc::Done done) {
-    std::move(done)(absl::UnimplementedError("the store does not know Backups/Export"));
-  }
-  virtual void ChangeFence(const backup::v1::FenceRequest&, backup::v1::FenceResponse*,
-                           env::Instant, rpc::Done done) {
-    std::move(done)(absl::UnimplementedError("the store does not know Backups/ChangeFence"));
-  }
-  virtual void Import(const backup::v1::ImportRequest&, backup::v1::ImportResponse*, env::Instant,
-                      rpc::Done done) {
-    std::move(done)(absl::UnimplementedError("the store does not know Backups/Import"));
-  }
-  virtual void ReadChanges(const feed::v1::ReadRequest&, feed::v1::ReadResponse*, env::Instant,
-                           rpc::Done done) {
-    std::move(done)(absl::UnimplementedError("the store does not know Feeds/Read"));
-  }
-  virtual void AwaitChanges(const feed::v1::WaitRequest&, feed::v1::WaitResponse*, env::Instant,
-                            rpc::Done done) {
-    std::move(done)(absl::UnimplementedError("the store does not know Feeds/Wait"));
-  }
+  // REQUIRES: the messages are those of the method.
+  virtual void CallUntyped(UntypedStoreMethod method, const Message& request, Message* response,
+                           env::Instant deadline, rpc::Done done) = 0;
 };
 
-// One of its methods, and the types of its messages.
+// The address of a StoreMethod, and the types of its messages.
 template <auto kCall>
-struct StoreCall;
-template <typename RequestType, typename ResponseType,
-          StoreConnection::Method<RequestType, ResponseType> kCall>
-struct StoreCall<kCall> {
-  using Request = RequestType;
-  using Response = ResponseType;
+struct StoreCall {
+  using Request = typename std::remove_pointer_t<decltype(kCall)>::Request;
+  using Response = typename std::remove_pointer_t<decltype(kCall)>::Response;
   static constexpr auto kMethod = kCall;
 };
 

@@ -51,12 +51,13 @@ class DirectReads {
   const std::string& address() const { return address_; }
   void Begin() {
     Read& read = *reads_.emplace_back(std::make_unique<Read>());
-    store_->RawGet(request_, &read.response, clock_.Now() + kPatience, [this, &read](auto status) {
-      MutexLock lock(mutex_);
-      read.status = status;
-      read.done = true;
-      changed_.NotifyAll();
-    });
+    store_->Call(client::methods::kRawGet, request_, &read.response, clock_.Now() + kPatience,
+                 [this, &read](auto status) {
+                   MutexLock lock(mutex_);
+                   read.status = status;
+                   read.done = true;
+                   changed_.NotifyAll();
+                 });
   }
   // The values that were served; what was refused counts as nothing. Forgets the reads.
   std::vector<std::string> Await() {

@@ -79,7 +79,7 @@ class PieceOp : public PieceOpBase {
 
   void Send(StoreConnection& store, env::Instant deadline, rpc::Done done) override {
     response_.Clear();
-    (store.*kMethod)(request_, &response_, deadline, std::move(done));
+    store.Call(*kMethod, request_, &response_, deadline, std::move(done));
   }
 
   Request request_;

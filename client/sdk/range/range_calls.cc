@@ -6,9 +6,16 @@
 
 #include "client/sdk/range/range_stream.h"
 #include "common/base/checksum.h"
+#include "flotilla/data_set.pb.h"
 
 namespace flotilla::client {
 namespace {
+
+// Stores of release 0.1.0 do not know these.
+constexpr StoreMethod<dataset::v1::ChecksumRequest, dataset::v1::ChecksumResponse> kHashRangeMethod(
+    "flotilla.dataset.v1.DataSets/Checksum");
+constexpr StoreMethod<dataset::v1::TxnChecksumRequest, dataset::v1::ChecksumResponse>
+    kHashTxnRangeMethod("flotilla.dataset.v1.DataSets/TxnChecksum");
 
 template <auto kMethod, typename Result, typename Add>
 void FoldRawRanges(RawCall<Result> call, std::vector<KeyRange> ranges,
@@ -34,7 +41,7 @@ uint32_t PrefixBytesOf(const Core& core) {
 
 void DeleteRawRanges(RawCall<NoResult> call, std::vector<KeyRange> ranges,
                      std::chrono::milliseconds timeout) {
-  FoldRawRanges<&StoreConnection::RawDeleteRange>(
+  FoldRawRanges<&methods::kRawDeleteRange>(
       std::move(call), std::move(ranges), {}, {.effect = Effect::kOnceWrite, .timeout = timeout},
       [](NoResult&, const kvrpcpb::RawDeleteRangeResponse&) {});
 }
@@ -48,16 +55,16 @@ void ChecksumRawRanges(RawCall<Checksum> call, std::vector<KeyRange> ranges,
     sum.keys += piece.total_kvs();
     sum.bytes += piece.total_bytes();
   };
-  FoldRawRanges<&StoreConnection::RawChecksum>(std::move(call), std::move(ranges),
-                                               std::move(request), {.timeout = timeout}, add);
+  FoldRawRanges<&methods::kRawChecksum>(std::move(call), std::move(ranges), std::move(request),
+                                        {.timeout = timeout}, add);
 }
 
 void SumRawRanges(RawCall<RangeSums> call, std::vector<KeyRange> ranges,
                   std::chrono::milliseconds timeout) {
   dataset::v1::ChecksumRequest request;
   request.set_key_prefix_bytes(PrefixBytesOf(*call.scope.core()));
-  FoldRawRanges<&StoreConnection::HashRange>(std::move(call), std::move(ranges), std::move(request),
-                                             {.timeout = timeout}, &AddPieceSums);
+  FoldRawRanges<&kHashRangeMethod>(std::move(call), std::move(ranges), std::move(request),
+                                   {.timeout = timeout}, &AddPieceSums);
 }
 
 void SumSnapshot(const RangeSource& snapshot, const KeyRange& range, size_t concurrency,
@@ -66,7 +73,7 @@ void SumSnapshot(const RangeSource& snapshot, const KeyRange& range, size_t conc
   dataset::v1::TxnChecksumRequest request;
   request.set_key_prefix_bytes(PrefixBytesOf(*snapshot.core));
   request.set_version(snapshot.version);
-  const auto stream = std::make_shared<RangeStream<&StoreConnection::HashTxnRange>>(
+  const auto stream = std::make_shared<RangeStream<&kHashTxnRangeMethod>>(
       snapshot, snapshot.core->codec().ToRequestRanges(range), std::move(request),
       StreamOptions{.concurrency = concurrency});
   stream->Fold(

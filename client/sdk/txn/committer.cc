@@ -16,7 +16,7 @@ constexpr size_t kMaxAsyncKeys = 256;
 constexpr size_t kMaxAsyncKeyBytes = 4096;
 
 // Commits the primary key, and the keys after it that fit into the same request.
-class PrimaryCommit final : public TxnFanout<&StoreConnection::KvCommit> {
+class PrimaryCommit final : public TxnFanout<&methods::kKvCommit> {
  public:
   struct Outcome {
     Timestamp commit_ts;

@@ -48,7 +48,7 @@ class RangeWalk : public TxnOp<kMethod> {
   Locator::Reach reach() const override { return cursor_.reach(); }
 };
 
-class LockScan final : public RangeWalk<&StoreConnection::KvScanLock> {
+class LockScan final : public RangeWalk<&methods::kKvScanLock> {
  public:
   LockScan(Services* services, KeyRange range, uint64_t limit, RetryBudget budget,
            Callback<std::vector<LockRecord>> callback)
@@ -90,7 +90,7 @@ class LockScan final : public RangeWalk<&StoreConnection::KvScanLock> {
 };
 
 // Not repeated after an unknown outcome: a delayed copy would delete later writes.
-class RangeDeletion final : public RangeWalk<&StoreConnection::KvDeleteRange> {
+class RangeDeletion final : public RangeWalk<&methods::kKvDeleteRange> {
  public:
   RangeDeletion(Services* services, KeyRange range, RetryBudget budget, StatusCallback callback)
       : RangeWalk(services, std::move(range), budget, Effect::kOnceWrite),
@@ -173,7 +173,7 @@ void ReadHistory(Services* services, const std::string& key, RetryBudget budget,
                  Callback<KeyHistory> callback) {
   kvrpcpb::MvccGetByKeyRequest request;
   request.set_key(key);
-  KeyCall<&StoreConnection::MvccGetByKey>::Run(
+  KeyCall<&methods::kMvccGetByKey>::Run(
       services, budget, key, std::move(request),
       [services, key, callback = std::move(callback)](
           absl::StatusOr<kvrpcpb::MvccGetByKeyResponse> response) mutable {

@@ -95,7 +95,7 @@ void Keeper::SendHeartbeat(const TxnIdentity& txn) {
   request.set_primary_lock(txn.primary);
   request.set_start_version(txn.start_ts);
   request.set_advise_lock_ttl(txn.LockTtlMs(services_->Now()));
-  KeyCall<&StoreConnection::KvTxnHeartBeat>::Run(
+  KeyCall<&methods::kKvTxnHeartBeat>::Run(
       services_, services_->core().BudgetFor(txn.options.lock_ttl), txn.primary, std::move(request),
       [services = services_](const auto&) { services->EndBackground(); });
 }

@@ -16,7 +16,7 @@ namespace {
 using locks::Verdict;
 
 // Checks the secondary keys of an expired async commit, and returns AsyncRecovery::Outcome.
-class SecondaryCheck final : public TxnFanout<&StoreConnection::KvCheckSecondaryLocks> {
+class SecondaryCheck final : public TxnFanout<&methods::kKvCheckSecondaryLocks> {
  public:
   using Outcome = std::optional<Timestamp>;
 
@@ -73,7 +73,7 @@ struct Finding {
 // Asks the primary key of `lock`, and the secondary keys if an async commit has expired by `now`.
 Task<absl::StatusOr<Finding>> Inquire(Services* services, const kvrpcpb::LockInfo& lock,
                                       ResolveOptions options, Timestamp now, RetryBudget budget) {
-  using StatusCall = KeyCall<&StoreConnection::KvCheckTxnStatus>;
+  using StatusCall = KeyCall<&methods::kKvCheckTxnStatus>;
   // The second round is for an async commit that fell back to two phases. There is no third.
   for (bool force_sync_commit = false;; force_sync_commit = true) {
     auto request = locks::StatusRequest(lock, now, force_sync_commit);

@@ -17,7 +17,7 @@ constexpr env::Duration kStoreWait = std::chrono::seconds(1);
 // A holder that got the lock less than this long ago is assumed to be alive.
 constexpr uint64_t kFreshHolderMs = 300;
 
-class Locker final : public TxnFanout<&StoreConnection::KvPessimisticLock> {
+class Locker final : public TxnFanout<&methods::kKvPessimisticLock> {
  public:
   Locker(Services* services, LockPlan plan, Callback<std::vector<TakenLock>> callback)
       : TxnFanout(services, std::move(plan.keys), {.is_sequential = true}),

@@ -15,7 +15,7 @@ namespace {
 // A store falls back to two phases rather than choose a commit_ts further ahead.
 constexpr std::chrono::milliseconds kCommitWindow{2'000};
 
-class Prewriter final : public TxnFanout<&StoreConnection::KvPrewrite> {
+class Prewriter final : public TxnFanout<&methods::kKvPrewrite> {
  public:
   Prewriter(Services* services, const CommitPlan& plan, const PrewriteOptions& options,
             absl::AnyInvocable<void(Prewritten) &&> callback)

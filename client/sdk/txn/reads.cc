@@ -11,7 +11,7 @@
 namespace flotilla::client::txn {
 namespace {
 
-class KeyRead final : public TxnOp<&StoreConnection::KvGet> {
+class KeyRead final : public TxnOp<&methods::kKvGet> {
  public:
   KeyRead(const ReadView& view, std::string key, Callback<RawClient::Pairs> callback)
       : TxnOp(view.services, view.budget, view.read_from),
@@ -67,7 +67,7 @@ class KeyRead final : public TxnOp<&StoreConnection::KvGet> {
   Callback<RawClient::Pairs> callback_;
 };
 
-class BatchRead final : public TxnFanout<&StoreConnection::KvBatchGet> {
+class BatchRead final : public TxnFanout<&methods::kKvBatchGet> {
  public:
   BatchRead(const ReadView& view, Keys keys, Callback<RawClient::Pairs> callback)
       : TxnFanout(view.services, std::move(keys), {}, view.read_from),
@@ -113,7 +113,7 @@ class BatchRead final : public TxnFanout<&StoreConnection::KvBatchGet> {
 };
 
 // Reads page after page, like scan_op.h. A page with locks is read again once they are resolved.
-class RangeRead final : public TxnOp<&StoreConnection::KvScan> {
+class RangeRead final : public TxnOp<&methods::kKvScan> {
  public:
   RangeRead(const ReadView& view, KeyRange range, const ScanOptions& options, Overlay overlay,
             Callback<RawClient::Pairs> callback)

@@ -54,29 +54,28 @@ void CommitKeys(Services* services, Release release, Timestamp commit_ts, Status
   kvrpcpb::CommitRequest request;
   request.set_commit_version(commit_ts);
   if (services->MayDeferCommits()) request.mutable_context()->set_request_source(kDecidedSource);
-  Releaser<&StoreConnection::KvCommit>::Run(services, std::move(release), std::move(request),
-                                            std::move(callback));
+  Releaser<&methods::kKvCommit>::Run(services, std::move(release), std::move(request),
+                                     std::move(callback));
 }
 
 void RollBackKeys(Services* services, Release release, StatusCallback callback) {
-  Releaser<&StoreConnection::KvBatchRollback>::Run(services, std::move(release), {},
-                                                   std::move(callback));
+  Releaser<&methods::kKvBatchRollback>::Run(services, std::move(release), {}, std::move(callback));
 }
 
 void UnlockKeys(Services* services, Release release, Timestamp for_update_ts,
                 StatusCallback callback) {
   kvrpcpb::PessimisticRollbackRequest request;
   request.set_for_update_ts(for_update_ts);
-  Releaser<&StoreConnection::KVPessimisticRollback>::Run(services, std::move(release),
-                                                         std::move(request), std::move(callback));
+  Releaser<&methods::kKVPessimisticRollback>::Run(services, std::move(release), std::move(request),
+                                                  std::move(callback));
 }
 
 void ResolveKeys(Services* services, Release release, Timestamp commit_ts,
                  StatusCallback callback) {
   kvrpcpb::ResolveLockRequest request;
   request.set_commit_version(commit_ts);
-  Releaser<&StoreConnection::KvResolveLock>::Run(services, std::move(release), std::move(request),
-                                                 std::move(callback));
+  Releaser<&methods::kKvResolveLock>::Run(services, std::move(release), std::move(request),
+                                          std::move(callback));
 }
 
 }  // namespace flotilla::client::txn

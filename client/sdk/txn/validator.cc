@@ -11,9 +11,13 @@
 #include "client/sdk/txn/failure.h"
 #include "client/sdk/txn/lock_resolver.h"
 #include "client/sdk/txn/obstacles.h"
+#include "flotilla/feed.pb.h"
 
 namespace flotilla::client::txn {
 namespace {
+
+constexpr StoreMethod<feed::v1::ReadRequest, feed::v1::ReadResponse> kReadChangesMethod(
+    "flotilla.feed.v1.Feeds/Read");
 
 Keys ExpectedKeys(const CommitPlan& plan) {
   Keys keys{{}, plan.owner};
@@ -40,7 +44,7 @@ void PassOrGiveWay(Services* services, const TxnIdentity& txn, Timestamp commit_
 }
 
 // Asks for the first change of a range since the start, as a feed would.
-class RangeValidator final : public TxnOp<&StoreConnection::ReadChanges> {
+class RangeValidator final : public TxnOp<&kReadChangesMethod> {
  public:
   RangeValidator(Services* services, const TxnIdentity& txn, KeyRange range, Timestamp commit_ts,
                  RetryBudget budget, StatusCallback callback)
@@ -109,7 +113,7 @@ struct Validation {
   StatusCallback callback;
 };
 
-class Validator final : public TxnFanout<&StoreConnection::KvBatchGet> {
+class Validator final : public TxnFanout<&methods::kKvBatchGet> {
  public:
   Validator(Services* services, const CommitPlan& plan, Timestamp commit_ts,
             StatusCallback callback)

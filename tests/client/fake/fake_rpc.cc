@@ -6,6 +6,9 @@
 #include <utility>
 
 #include "common/base/checksum.h"
+#include "flotilla/backup.pb.h"
+#include "flotilla/data_set.pb.h"
+#include "flotilla/group.pb.h"
 
 namespace flotilla::client::testing {
 namespace {
@@ -26,8 +29,41 @@ class FakeConnection final : public StoreConnection {
 
   void Open() override { on_open_(); }
 
+  void CallUntyped(UntypedStoreMethod method, const Message& request, Message* response,
+                   env::Instant, rpc::Done done) override {
+    const auto run = [&]<typename Request, typename Response>(Handler<Request, Response> handler) {
+      (this->*handler)(dynamic_cast<const Request&>(request), dynamic_cast<Response*>(response),
+                       std::move(done));
+    };
+    const std::string name(method.name);
+    if (name == "tikvpb.Tikv/RawGet") return run(&FakeConnection::RawGet);
+    if (name == "tikvpb.Tikv/RawBatchGet") return run(&FakeConnection::RawBatchGet);
+    if (name == "tikvpb.Tikv/RawPut") return run(&FakeConnection::RawPut);
+    if (name == "tikvpb.Tikv/RawBatchPut") return run(&FakeConnection::RawBatchPut);
+    if (name == "tikvpb.Tikv/RawDelete") return run(&FakeConnection::RawDelete);
+    if (name == "tikvpb.Tikv/RawBatchDelete") return run(&FakeConnection::RawBatchDelete);
+    if (name == "tikvpb.Tikv/RawScan") return run(&FakeConnection::RawScan);
+    if (name == "tikvpb.Tikv/RawDeleteRange") return run(&FakeConnection::RawDeleteRange);
+    if (name == "tikvpb.Tikv/RawGetKeyTTL") return run(&FakeConnection::RawGetKeyTTL);
+    if (name == "tikvpb.Tikv/RawCompareAndSwap") return run(&FakeConnection::RawCompareAndSwap);
+    if (name == "tikvpb.Tikv/RawChecksum") return run(&FakeConnection::RawChecksum);
+    if (name == "tikvpb.Tikv/SplitRegion") return run(&FakeConnection::SplitRegion);
+    if (name == "flotilla.backup.v1.Backups/Import") return run(&FakeConnection::Import);
+    if (name == "flotilla.group.v1.Groups/Get") return run(&FakeConnection::GroupGet);
+    if (name == "flotilla.group.v1.Groups/Write") return run(&FakeConnection::GroupWrite);
+    if (cluster_->knows_data_sets()) {
+      if (name == "flotilla.dataset.v1.DataSets/Scan") return run(&FakeConnection::ScanWithTtl);
+      if (name == "flotilla.dataset.v1.DataSets/Checksum") return run(&FakeConnection::HashRange);
+    }
+    std::move(done)(absl::UnimplementedError("the store does not know " + name));
+  }
+
+ private:
+  template <typename Request, typename Response>
+  using Handler = void (FakeConnection::*)(const Request&, Response*, rpc::Done);
+
   void RawGet(const kvrpcpb::RawGetRequest& request, kvrpcpb::RawGetResponse* response,
-              env::Instant, rpc::Done done) override {
+              rpc::Done done) {
     Serve("RawGet", request, response, {request.key(), After(request.key())}, done,
           [&](Data& data) {
             auto it = data.find(request.key());
@@ -36,7 +72,7 @@ class FakeConnection final : public StoreConnection {
           });
   }
   void RawBatchGet(const kvrpcpb::RawBatchGetRequest& request,
-                   kvrpcpb::RawBatchGetResponse* response, env::Instant, rpc::Done done) override {
+                   kvrpcpb::RawBatchGetResponse* response, rpc::Done done) {
     const KeyRange keys{*request.keys().begin(), After(*request.keys().rbegin())};
     const uint64_t limit = cluster_->max_answer_bytes();
     Serve("RawBatchGet", request, response, keys, done, [&](Data& data) {
@@ -48,16 +84,16 @@ class FakeConnection final : public StoreConnection {
     });
   }
   void RawPut(const kvrpcpb::RawPutRequest& request, kvrpcpb::RawPutResponse* response,
-              env::Instant, rpc::Done done) override {
-    ServeWrite(&StoreConnection::RawPut, "RawPut", request, response,
+              rpc::Done done) {
+    ServeWrite(&FakeConnection::RawPut, "RawPut", request, response,
                {request.key(), After(request.key())}, done, [&](Data& data) {
                  data[request.key()] = {request.value(), request.ttl()};
                });
   }
   void RawBatchPut(const kvrpcpb::RawBatchPutRequest& request,
-                   kvrpcpb::RawBatchPutResponse* response, env::Instant, rpc::Done done) override {
+                   kvrpcpb::RawBatchPutResponse* response, rpc::Done done) {
     const KeyRange keys{request.pairs().begin()->key(), After(request.pairs().rbegin()->key())};
-    ServeWrite(&StoreConnection::RawBatchPut, "RawBatchPut", request, response, keys, done,
+    ServeWrite(&FakeConnection::RawBatchPut, "RawBatchPut", request, response, keys, done,
                [&](Data& data) {
                  for (int i = 0; i < request.pairs_size(); ++i) {
                    data[request.pairs(i).key()] = {request.pairs(i).value(), request.ttls(i)};
@@ -65,45 +101,39 @@ class FakeConnection final : public StoreConnection {
                });
   }
   void RawDelete(const kvrpcpb::RawDeleteRequest& request, kvrpcpb::RawDeleteResponse* response,
-                 env::Instant, rpc::Done done) override {
-    ServeWrite(&StoreConnection::RawDelete, "RawDelete", request, response,
+                 rpc::Done done) {
+    ServeWrite(&FakeConnection::RawDelete, "RawDelete", request, response,
                {request.key(), After(request.key())}, done,
                [&](Data& data) { data.erase(request.key()); });
   }
   void RawBatchDelete(const kvrpcpb::RawBatchDeleteRequest& request,
-                      kvrpcpb::RawBatchDeleteResponse* response, env::Instant,
-                      rpc::Done done) override {
+                      kvrpcpb::RawBatchDeleteResponse* response, rpc::Done done) {
     const KeyRange keys{*request.keys().begin(), After(*request.keys().rbegin())};
-    ServeWrite(&StoreConnection::RawBatchDelete, "RawBatchDelete", request, response, keys, done,
+    ServeWrite(&FakeConnection::RawBatchDelete, "RawBatchDelete", request, response, keys, done,
                [&](Data& data) {
                  for (const std::string& key : request.keys()) data.erase(key);
                });
   }
   void RawScan(const kvrpcpb::RawScanRequest& request, kvrpcpb::RawScanResponse* response,
-               env::Instant, rpc::Done done) override {
+               rpc::Done done) {
     ServeScan("RawScan", request, response, done, [](uint64_t) {});
   }
   void ScanWithTtl(const kvrpcpb::RawScanRequest& request, dataset::v1::ScanResponse* response,
-                   env::Instant deadline, rpc::Done done) override {
-    if (!cluster_->knows_data_sets()) {
-      return StoreConnection::ScanWithTtl(request, response, deadline, std::move(done));
-    }
+                   rpc::Done done) {
     ServeScan("ScanWithTtl", request, response, done,
               [response](uint64_t ttl) { response->add_ttls(ttl); });
   }
   void RawDeleteRange(const kvrpcpb::RawDeleteRangeRequest& request,
-                      kvrpcpb::RawDeleteRangeResponse* response, env::Instant,
-                      rpc::Done done) override {
+                      kvrpcpb::RawDeleteRangeResponse* response, rpc::Done done) {
     const KeyRange keys{request.start_key(), request.end_key()};
-    ServeWrite(&StoreConnection::RawDeleteRange, "RawDeleteRange", request, response, keys, done,
+    ServeWrite(&FakeConnection::RawDeleteRange, "RawDeleteRange", request, response, keys, done,
                [&](Data& data) {
                  data.erase(data.lower_bound(keys.start),
                             keys.end.empty() ? data.end() : data.lower_bound(keys.end));
                });
   }
   void RawGetKeyTTL(const kvrpcpb::RawGetKeyTTLRequest& request,
-                    kvrpcpb::RawGetKeyTTLResponse* response, env::Instant,
-                    rpc::Done done) override {
+                    kvrpcpb::RawGetKeyTTLResponse* response, rpc::Done done) {
     Serve("RawGetKeyTTL", request, response, {request.key(), After(request.key())}, done,
           [&](Data& data) {
             auto it = data.find(request.key());
@@ -112,8 +142,8 @@ class FakeConnection final : public StoreConnection {
           });
   }
   void RawCompareAndSwap(const kvrpcpb::RawCASRequest& request, kvrpcpb::RawCASResponse* response,
-                         env::Instant, rpc::Done done) override {
-    ServeWrite(&StoreConnection::RawCompareAndSwap, "RawCompareAndSwap", request, response,
+                         rpc::Done done) {
+    ServeWrite(&FakeConnection::RawCompareAndSwap, "RawCompareAndSwap", request, response,
                {request.key(), After(request.key())}, done, [&](Data& data) {
                  auto it = data.find(request.key());
                  response->set_previous_not_exist(it == data.end());
@@ -128,7 +158,7 @@ class FakeConnection final : public StoreConnection {
                });
   }
   void RawChecksum(const kvrpcpb::RawChecksumRequest& request,
-                   kvrpcpb::RawChecksumResponse* response, env::Instant, rpc::Done done) override {
+                   kvrpcpb::RawChecksumResponse* response, rpc::Done done) {
     const KeyRange keys{request.ranges(0).start_key(), request.ranges(0).end_key()};
     Serve("RawChecksum", request, response, keys, done, [&](Data& data) {
       for (auto it = data.lower_bound(keys.start); it != data.end() && keys.Contains(it->first);
@@ -141,7 +171,7 @@ class FakeConnection final : public StoreConnection {
     });
   }
   void SplitRegion(const kvrpcpb::SplitRegionRequest& request,
-                   kvrpcpb::SplitRegionResponse* response, env::Instant, rpc::Done done) override {
+                   kvrpcpb::SplitRegionResponse* response, rpc::Done done) {
     const std::string& key = request.split_keys(0);
     bool may_split = false;
     errorpb::Error error;
@@ -167,11 +197,7 @@ class FakeConnection final : public StoreConnection {
   }
 
   void HashRange(const dataset::v1::ChecksumRequest& request,
-                 dataset::v1::ChecksumResponse* response, env::Instant deadline,
-                 rpc::Done done) override {
-    if (!cluster_->knows_data_sets()) {
-      return StoreConnection::HashRange(request, response, deadline, std::move(done));
-    }
+                 dataset::v1::ChecksumResponse* response, rpc::Done done) {
     const KeyRange keys{request.range().start_key(), request.range().end_key()};
     Serve("HashRange", request, response, keys, done, [&](Data& data) {
       for (auto it = data.lower_bound(keys.start); it != data.end() && keys.Contains(it->first);
@@ -188,20 +214,20 @@ class FakeConnection final : public StoreConnection {
 
   // The rows are not stored.
   void Import(const backup::v1::ImportRequest& request, backup::v1::ImportResponse* response,
-              env::Instant, rpc::Done done) override {
+              rpc::Done done) {
     Serve("Import", request, response, {request.key_prefix(), After(request.key_prefix())}, done,
           [](Data&) {});
   }
 
   void GroupGet(const group::v1::GetRequest& request, group::v1::GetResponse* response,
-                env::Instant, rpc::Done done) override {
+                rpc::Done done) {
     const auto [first, last] = std::minmax_element(request.keys().begin(), request.keys().end());
     Serve("GroupGet", request, response, {*first, After(*last)}, done, [&](Data& data) {
       for (const std::string& key : request.keys()) *response->add_values() = ValueIn(data, key);
     });
   }
   void GroupWrite(const group::v1::WriteRequest& request, group::v1::WriteResponse* response,
-                  env::Instant, rpc::Done done) override {
+                  rpc::Done done) {
     std::set<std::string> keys;
     for (const auto& condition : request.conditions()) keys.insert(condition.key());
     for (const auto& mutation : request.mutations()) keys.insert(mutation.key());
@@ -219,11 +245,10 @@ class FakeConnection final : public StoreConnection {
         if (mutation.remove()) data.erase(mutation.key());
       }
     };
-    ServeWrite(&StoreConnection::GroupWrite, "GroupWrite", request, response,
+    ServeWrite(&FakeConnection::GroupWrite, "GroupWrite", request, response,
                {*keys.begin(), After(*keys.rbegin())}, done, write);
   }
 
- private:
   static group::v1::Value ValueIn(const Data& data, const std::string& key) {
     group::v1::Value value;
     const auto it = data.find(key);
@@ -287,13 +312,13 @@ class FakeConnection final : public StoreConnection {
   }
 
   template <typename Request, typename Response>
-  void ServeWrite(Method<Request, Response> method, std::string_view name, const Request& request,
+  void ServeWrite(Handler<Request, Response> method, std::string_view name, const Request& request,
                   Response* response, KeyRange keys, rpc::Done& done,
                   std::function<void(Data&)> command) {
     const auto send_copy = [cluster = cluster_, address = address_, method, request] {
       FakeConnection connection(cluster, address);
       Response ignored;
-      (connection.*method)(request, &ignored, env::Instant(), [](absl::Status) {});
+      (connection.*method)(request, &ignored, [](absl::Status) {});
     };
     ServeCommand({cluster_->StoreAt(address_), name, request.context(), std::move(keys),
                   std::move(command), send_copy},

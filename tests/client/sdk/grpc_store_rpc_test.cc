@@ -12,6 +12,7 @@
 
 #include "common/errors/errors.h"
 #include "common/rpc/stream_queue.h"
+#include "flotilla/data_set.pb.h"
 #include "tests/common/rpc/loopback.h"
 #include "tikv/tikvpb.pb.h"
 
@@ -146,18 +147,17 @@ class GrpcStoreRpcTest : public ::testing::TestWithParam<Transport> {
   // Begins a call; its status comes in the box.
   template <typename Request, typename Response>
   Box<std::pair<bool, absl::Status>> Start(StoreConnection& store,
-                                           StoreConnection::Method<Request, Response> method,
-                                           Request request) {
+                                           StoreMethod<Request, Response> method, Request request) {
     auto messages = std::make_shared<std::pair<Request, Response>>(std::move(request), Response());
     Box<std::pair<bool, absl::Status>> box;
-    (store.*method)(messages->first, &messages->second, Soon(),
-                    [box, messages](absl::Status status) {
-                      box.Set({true, status});
-                    });
+    store.Call(method, messages->first, &messages->second, Soon(),
+               [box, messages](absl::Status status) {
+                 box.Set({true, status});
+               });
     return box;
   }
   template <typename Request, typename Response>
-  absl::Status Call(StoreConnection& store, StoreConnection::Method<Request, Response> method,
+  absl::Status Call(StoreConnection& store, StoreMethod<Request, Response> method,
                     Request request) {
     return Await(Start(store, method, std::move(request)));
   }
@@ -200,8 +200,8 @@ TEST_P(GrpcStoreRpcTest, GetsGoTheWayThatWasChosen) {
   const auto store = connector_->Connect(server_.address());
   kvrpcpb::RawGetResponse response;
   Box<bool> done;
-  store->RawGet(Get("k"), &response, Soon(),
-                [done](absl::Status status) { done.Set(status.ok()); });
+  store->Call(methods::kRawGet, Get("k"), &response, Soon(),
+              [done](absl::Status status) { done.Set(status.ok()); });
   ASSERT_TRUE(done.WaitUntil([](bool value) { return value; }));
   EXPECT_EQ(response.value(), GetParam() == Transport::kBatch ? "batch k" : "unary k");
 }
@@ -218,7 +218,7 @@ TEST_P(GrpcStoreRpcTest, OpenConnectsWithoutARequest) {
 TEST_P(GrpcStoreRpcTest, ASwapIsUnaryAlways) {
   StartStore();
   const auto store = connector_->Connect(server_.address());
-  EXPECT_TRUE(Call(*store, &StoreConnection::RawCompareAndSwap, Swap("k")).ok());
+  EXPECT_TRUE(Call(*store, methods::kRawCompareAndSwap, Swap("k")).ok());
 }
 
 TEST_P(GrpcStoreRpcTest, OneAddressIsOneConnection) {
@@ -229,9 +229,8 @@ TEST_P(GrpcStoreRpcTest, OneAddressIsOneConnection) {
 TEST_P(GrpcStoreRpcTest, WithoutAServerNothingWasSent) {
   StartStore();
   const auto store = connector_->Connect("127.0.0.1:1");
-  for (const absl::Status& status :
-       {Call(*store, &StoreConnection::RawGet, Get("k")),
-        Call(*store, &StoreConnection::RawCompareAndSwap, Swap("k"))}) {
+  for (const absl::Status& status : {Call(*store, methods::kRawGet, Get("k")),
+                                     Call(*store, methods::kRawCompareAndSwap, Swap("k"))}) {
     EXPECT_TRUE(absl::IsUnavailable(status)) << status;
     EXPECT_TRUE(rpc::WasNotExecuted(status)) << status;
   }
@@ -240,11 +239,11 @@ TEST_P(GrpcStoreRpcTest, WithoutAServerNothingWasSent) {
 TEST_P(GrpcStoreRpcTest, ABrokenConnectionLeavesDoubt) {
   StartStore();
   const auto store = connector_->Connect(server_.address());
-  const auto swap = Start(*store, &StoreConnection::RawCompareAndSwap, Swap("hold"));
+  const auto swap = Start(*store, methods::kRawCompareAndSwap, Swap("hold"));
   ASSERT_TRUE(api_.held().WaitUntil([](const auto& held) { return held.size() == 1; }));
   auto get = swap;
   if (GetParam() == Transport::kBatch) {
-    get = Start(*store, &StoreConnection::RawGet, Get("hold"));
+    get = Start(*store, methods::kRawGet, Get("hold"));
     ASSERT_TRUE(held_.WaitUntil([](int held) { return held == 1; }));
   }
   api_.AnswerHeld();
@@ -259,12 +258,12 @@ TEST_P(GrpcStoreRpcTest, ABrokenConnectionLeavesDoubt) {
 TEST_P(GrpcStoreRpcTest, AfterShutdownNothingIsSent) {
   StartStore();
   const auto store = connector_->Connect(server_.address());
-  ASSERT_TRUE(Call(*store, &StoreConnection::RawGet, Get("k")).ok());
+  ASSERT_TRUE(Call(*store, methods::kRawGet, Get("k")).ok());
   connector_->Shutdown();
   for (const absl::Status& status :
-       {Call(*store, &StoreConnection::RawGet, Get("k")),
-        Call(*store, &StoreConnection::RawCompareAndSwap, Swap("k")),
-        Call(*connector_->Connect("127.0.0.1:2"), &StoreConnection::RawGet, Get("k"))}) {
+       {Call(*store, methods::kRawGet, Get("k")),
+        Call(*store, methods::kRawCompareAndSwap, Swap("k")),
+        Call(*connector_->Connect("127.0.0.1:2"), methods::kRawGet, Get("k"))}) {
     EXPECT_TRUE(absl::IsCancelled(status)) << status;
     EXPECT_TRUE(rpc::WasNotExecuted(status));
   }
@@ -275,48 +274,46 @@ TEST_P(GrpcStoreRpcTest, EveryCommandOfTheStreamIsAnsweredInKind) {
   if (GetParam() == Transport::kUnary) {
     // What the server does not serve is said to be so, and not tried for ever.
     const auto store = connector_->Connect(server_.address());
-    EXPECT_TRUE(absl::IsUnimplemented(
-        Call(*store, &StoreConnection::RawDelete, kvrpcpb::RawDeleteRequest())));
+    EXPECT_TRUE(
+        absl::IsUnimplemented(Call(*store, methods::kRawDelete, kvrpcpb::RawDeleteRequest())));
     return;
   }
   const auto store = connector_->Connect(server_.address());
   kvrpcpb::RawBatchGetRequest batch_get;
   batch_get.add_keys("k");
-  EXPECT_TRUE(Call(*store, &StoreConnection::RawBatchGet, batch_get).ok());
-  EXPECT_TRUE(Call(*store, &StoreConnection::RawPut, kvrpcpb::RawPutRequest()).ok());
-  EXPECT_TRUE(Call(*store, &StoreConnection::RawBatchPut, kvrpcpb::RawBatchPutRequest()).ok());
-  EXPECT_TRUE(Call(*store, &StoreConnection::RawDelete, kvrpcpb::RawDeleteRequest()).ok());
-  EXPECT_TRUE(
-      Call(*store, &StoreConnection::RawBatchDelete, kvrpcpb::RawBatchDeleteRequest()).ok());
-  EXPECT_TRUE(Call(*store, &StoreConnection::RawScan, kvrpcpb::RawScanRequest()).ok());
-  EXPECT_TRUE(
-      Call(*store, &StoreConnection::RawDeleteRange, kvrpcpb::RawDeleteRangeRequest()).ok());
+  EXPECT_TRUE(Call(*store, methods::kRawBatchGet, batch_get).ok());
+  EXPECT_TRUE(Call(*store, methods::kRawPut, kvrpcpb::RawPutRequest()).ok());
+  EXPECT_TRUE(Call(*store, methods::kRawBatchPut, kvrpcpb::RawBatchPutRequest()).ok());
+  EXPECT_TRUE(Call(*store, methods::kRawDelete, kvrpcpb::RawDeleteRequest()).ok());
+  EXPECT_TRUE(Call(*store, methods::kRawBatchDelete, kvrpcpb::RawBatchDeleteRequest()).ok());
+  EXPECT_TRUE(Call(*store, methods::kRawScan, kvrpcpb::RawScanRequest()).ok());
+  EXPECT_TRUE(Call(*store, methods::kRawDeleteRange, kvrpcpb::RawDeleteRangeRequest()).ok());
 }
 
 TEST_P(GrpcStoreRpcTest, AWriteOverTheStoresLimitIsNotSentAndDisturbsNoOther) {
   StartStore();
   const auto store = connector_->Connect(server_.address());
   const auto other = GetParam() == Transport::kBatch
-                         ? Start(*store, &StoreConnection::RawGet, Get("hold"))
-                         : Start(*store, &StoreConnection::RawCompareAndSwap, Swap("hold"));
-  EXPECT_TRUE(Call(*store, &StoreConnection::RawPut, Put(15 << 20)).ok());
+                         ? Start(*store, methods::kRawGet, Get("hold"))
+                         : Start(*store, methods::kRawCompareAndSwap, Swap("hold"));
+  EXPECT_TRUE(Call(*store, methods::kRawPut, Put(15 << 20)).ok());
   EXPECT_EQ(api_.put_bytes(), size_t{15} << 20);
-  const absl::Status status = Call(*store, &StoreConnection::RawPut, Put(65 << 20));
+  const absl::Status status = Call(*store, methods::kRawPut, Put(65 << 20));
   EXPECT_TRUE(absl::IsInvalidArgument(status)) << status;
   EXPECT_TRUE(rpc::WasNotExecuted(status));
   EXPECT_TRUE(errors::Is(status, errors::kRaftEntryTooLarge));
   EXPECT_THAT(std::string(status.message()), HasSubstr("68157"));
   EXPECT_THAT(std::string(status.message()), HasSubstr("limit is 20971520"));
   EXPECT_EQ(api_.put_bytes(), size_t{15} << 20);
-  EXPECT_TRUE(Call(*store, &StoreConnection::RawGet, Get("k")).ok());
+  EXPECT_TRUE(Call(*store, methods::kRawGet, Get("k")).ok());
   EXPECT_FALSE(other.Get().first);
 }
 
 TEST_P(GrpcStoreRpcTest, AnOlderStoreIsSentWhatItsMessagesHold) {
   StartStore(/*is_old=*/true);
   const auto store = connector_->Connect(server_.address());
-  EXPECT_TRUE(Call(*store, &StoreConnection::RawPut, Put(15 << 20)).ok());
-  EXPECT_TRUE(absl::IsInvalidArgument(Call(*store, &StoreConnection::RawPut, Put(65 << 20))));
+  EXPECT_TRUE(Call(*store, methods::kRawPut, Put(15 << 20)).ok());
+  EXPECT_TRUE(absl::IsInvalidArgument(Call(*store, methods::kRawPut, Put(65 << 20))));
   EXPECT_EQ(api_.put_bytes(), size_t{15} << 20);
 }
 

@@ -250,7 +250,8 @@ TEST(RawClientLimitsTest, KeyspacesDoNotMeet) {
     request.set_key(other.ToRequestKey("theirs"));
     request.mutable_context()->set_region_id(1);
     request.mutable_context()->mutable_region_epoch()->set_version(1);
-    connector.Connect("store-1")->RawPut(request, &response, env::Instant(), [](absl::Status) {});
+    connector.Connect("store-1")->Call(methods::kRawPut, request, &response, env::Instant(),
+                                       [](absl::Status) {});
   }
   ASSERT_EQ(harness.cluster().entries().size(), 3u);
   EXPECT_EQ(harness.Scan({"", ""})->size(), 1u);

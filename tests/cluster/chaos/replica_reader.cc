@@ -63,13 +63,13 @@ class StoreReader {
       Mutex mutex;
       CondVar changed;
       bool done = false;
-      connector_.Connect(address)->RawScan(request, &response, clock_.Now() + kPatience,
-                                           [&](absl::Status ended) {
-                                             MutexLock lock(mutex);
-                                             status = std::move(ended);
-                                             done = true;
-                                             changed.NotifyAll();
-                                           });
+      connector_.Connect(address)->Call(client::methods::kRawScan, request, &response,
+                                        clock_.Now() + kPatience, [&](absl::Status ended) {
+                                          MutexLock lock(mutex);
+                                          status = std::move(ended);
+                                          done = true;
+                                          changed.NotifyAll();
+                                        });
       MutexLock lock(mutex);
       while (!done) changed.Wait(mutex);
       if (status.ok() && response.has_region_error()) {

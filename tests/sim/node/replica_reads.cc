@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "common/rpc/store_commands.h"
-
 namespace flotilla::sim {
 namespace {
 
@@ -22,54 +20,27 @@ class ReplicaReads::Connection final : public client::StoreConnection {
   Connection(std::shared_ptr<StoreConnection> store, ReplicaReads* reads)
       : store_(std::move(store)), reads_(reads) {}
 
-#define FLOTILLA_SEND(COST, NAME, MESSAGE, ...)                                             \
-  void NAME(const kvrpcpb::MESSAGE##Request& request, kvrpcpb::MESSAGE##Response* response, \
-            env::Instant deadline, rpc::Done done) override {                               \
-    Send(&StoreConnection::NAME, request, response, deadline, std::move(done));             \
-  }
-  FLOTILLA_COMMANDS(FLOTILLA_SEND)
-#undef FLOTILLA_SEND
-  void Map(const query::v1::MapRequest& request, query::v1::MapResponse* response,
-           env::Instant deadline, rpc::Done done) override {
-    store_->Map(request, response, deadline, std::move(done));
-  }
-  void Export(const backup::v1::ExportRequest& request, backup::v1::ExportResponse* response,
-              env::Instant deadline, rpc::Done done) override {
-    store_->Export(request, response, deadline, std::move(done));
-  }
-  void ChangeFence(const backup::v1::FenceRequest& request, backup::v1::FenceResponse* response,
+  void CallUntyped(client::UntypedStoreMethod method, const Message& request, Message* response,
                    env::Instant deadline, rpc::Done done) override {
-    store_->ChangeFence(request, response, deadline, std::move(done));
-  }
-  void Import(const backup::v1::ImportRequest& request, backup::v1::ImportResponse* response,
-              env::Instant deadline, rpc::Done done) override {
-    store_->Import(request, response, deadline, std::move(done));
-  }
-  void ReadChanges(const feed::v1::ReadRequest& request, feed::v1::ReadResponse* response,
-                   env::Instant deadline, rpc::Done done) override {
-    store_->ReadChanges(request, response, deadline, std::move(done));
-  }
-  void AwaitChanges(const feed::v1::WaitRequest& request, feed::v1::WaitResponse* response,
-                    env::Instant deadline, rpc::Done done) override {
-    store_->AwaitChanges(request, response, deadline, std::move(done));
+    const auto read = [&]<typename Request, typename Response>(
+                          const client::StoreMethod<Request, Response>& typed) {
+      Read(typed, static_cast<const Request&>(request), static_cast<Response*>(response), deadline,
+           std::move(done));
+    };
+    namespace methods = client::methods;
+    if (method.name == methods::kRawGet.name) return read(methods::kRawGet);
+    if (method.name == methods::kRawScan.name) return read(methods::kRawScan);
+    if (method.name == methods::kRawBatchGet.name) return read(methods::kRawBatchGet);
+    store_->CallUntyped(method, request, response, deadline, std::move(done));
   }
 
  private:
   template <typename Request, typename Response>
-  void Send(Method<Request, Response> method, const Request& request, Response* response,
-            env::Instant deadline, rpc::Done done) {
-    if constexpr (requires { KeyOf(request); }) {
-      Read(method, request, response, deadline, std::move(done));
-    } else {
-      (*store_.*method)(request, response, deadline, std::move(done));
-    }
-  }
-  template <typename Request, typename Response>
-  void Read(Method<Request, Response> method, const Request& request, Response* response,
-            env::Instant deadline, rpc::Done done) {
+  void Read(client::StoreMethod<Request, Response> method, const Request& request,
+            Response* response, env::Instant deadline, rpc::Done done) {
     Replica replica = reads_->Draw(request.context(), KeyOf(request));
     if (replica.connection == nullptr) {
-      (*store_.*method)(request, response, deadline, std::move(done));
+      store_->Call(method, request, response, deadline, std::move(done));
       return;
     }
     auto copy = std::make_unique<Request>(request);
@@ -77,13 +48,13 @@ class ReplicaReads::Connection final : public client::StoreConnection {
     *copy->mutable_context()->mutable_peer() = std::move(replica.peer);
     const Request& asked = *copy;
     const env::Instant patience = std::min(deadline, reads_->clock_->Now() + kReadPatience);
-    (*replica.connection.*method)(
-        asked, response, patience,
+    replica.connection->Call(
+        method, asked, response, patience,
         [store = store_, replica = replica.connection, copy = std::move(copy), method, &request,
          response, deadline, done = std::move(done)](absl::Status status) mutable {
           if (status.ok() && !response->has_region_error()) return std::move(done)(status);
           response->Clear();
-          (*store.*method)(request, response, deadline, std::move(done));
+          store->Call(method, request, response, deadline, std::move(done));
         });
   }
 

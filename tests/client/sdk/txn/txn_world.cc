@@ -56,38 +56,44 @@ class WorldStore final : public StoreConnection, public std::enable_shared_from_
   WorldStore(TxnBackend* world, uint64_t store_id, const bool* is_crashed)
       : world_(*world), store_id_(store_id), is_crashed_(is_crashed) {}
 
-#define FLOTILLA_SERVE(NAME, MESSAGE, ...)                                                   \
-  void NAME(const kvrpcpb::MESSAGE##Request& sent, kvrpcpb::MESSAGE##Response* answer,       \
-            env::Instant, rpc::Done done) override {                                         \
-    Send(#MESSAGE, sent, answer, std::move(done),                                            \
-         [this](const auto& request, auto* response, [[maybe_unused]] commands::Writes* w) { \
-           [[maybe_unused]] const auto& engine = world_.engine;                              \
-           return __VA_ARGS__;                                                               \
-         });                                                                                 \
+  void CallUntyped(UntypedStoreMethod method, const Message& sent, Message* answer, env::Instant,
+                   rpc::Done done) override {
+#define FLOTILLA_SERVE(NAME, MESSAGE, ...)                                                  \
+  if (method.name == methods::k##NAME.name) {                                               \
+    return Send(                                                                            \
+        #MESSAGE, static_cast<const kvrpcpb::MESSAGE##Request&>(sent),                      \
+        static_cast<kvrpcpb::MESSAGE##Response*>(answer), std::move(done),                  \
+        [this](const auto& request, auto* response, [[maybe_unused]] commands::Writes* w) { \
+          [[maybe_unused]] const auto& engine = world_.engine;                              \
+          return __VA_ARGS__;                                                               \
+        });                                                                                 \
   }
-  FLOTILLA_SERVE(KvGet, Get, commands::Get(engine, request, response))
-  FLOTILLA_SERVE(KvBatchGet, BatchGet, commands::BatchGet(engine, request, limits(), response))
-  FLOTILLA_SERVE(KvScan, Scan,
-                 commands::WholeScan(engine, request, std::vector{EngineRange(request)}, limits(),
-                                     response))
-  FLOTILLA_SERVE(KvPrewrite, Prewrite, commands::Prewrite(engine, request, max_ts(), response, w))
-  FLOTILLA_SERVE(KvCommit, Commit, commands::Commit(engine, request, response, w))
-  FLOTILLA_SERVE(KvBatchRollback, BatchRollback, commands::Rollback(engine, request, response, w))
-  FLOTILLA_SERVE(KvResolveLock, ResolveLock, commands::ResolveLock(engine, request, response, w))
-  FLOTILLA_SERVE(KvPessimisticLock, PessimisticLock,
-                 commands::PessimisticLock(engine, request, limits(), response, w))
-  FLOTILLA_SERVE(KVPessimisticRollback, PessimisticRollback,
-                 commands::PessimisticRollback(engine, request, response, w))
-  FLOTILLA_SERVE(KvCheckTxnStatus, CheckTxnStatus,
-                 commands::CheckTxnStatus(engine, request, response, w))
-  FLOTILLA_SERVE(KvCheckSecondaryLocks, CheckSecondaryLocks,
-                 commands::CheckSecondaryLocks(engine, request, response, w))
-  FLOTILLA_SERVE(KvTxnHeartBeat, TxnHeartBeat, commands::HeartBeat(engine, request, response, w))
-  FLOTILLA_SERVE(MvccGetByKey, MvccGetByKey,
-                 commands::MvccByKey(engine, request.key(), limits(), response->mutable_info()))
-  FLOTILLA_SERVE(KvScanLock, ScanLock, ScanLocks(request, response))
-  FLOTILLA_SERVE(KvDeleteRange, DeleteRange, DeleteRange(request, response))
+    FLOTILLA_SERVE(KvGet, Get, commands::Get(engine, request, response))
+    FLOTILLA_SERVE(KvBatchGet, BatchGet, commands::BatchGet(engine, request, limits(), response))
+    FLOTILLA_SERVE(
+        KvScan, Scan,
+        commands::WholeScan(engine, request, std::vector{EngineRange(request)}, limits(), response))
+    FLOTILLA_SERVE(KvPrewrite, Prewrite, commands::Prewrite(engine, request, max_ts(), response, w))
+    FLOTILLA_SERVE(KvCommit, Commit, commands::Commit(engine, request, response, w))
+    FLOTILLA_SERVE(KvBatchRollback, BatchRollback, commands::Rollback(engine, request, response, w))
+    FLOTILLA_SERVE(KvResolveLock, ResolveLock, commands::ResolveLock(engine, request, response, w))
+    FLOTILLA_SERVE(KvPessimisticLock, PessimisticLock,
+                   commands::PessimisticLock(engine, request, limits(), response, w))
+    FLOTILLA_SERVE(KVPessimisticRollback, PessimisticRollback,
+                   commands::PessimisticRollback(engine, request, response, w))
+    FLOTILLA_SERVE(KvCheckTxnStatus, CheckTxnStatus,
+                   commands::CheckTxnStatus(engine, request, response, w))
+    FLOTILLA_SERVE(KvCheckSecondaryLocks, CheckSecondaryLocks,
+                   commands::CheckSecondaryLocks(engine, request, response, w))
+    FLOTILLA_SERVE(KvTxnHeartBeat, TxnHeartBeat, commands::HeartBeat(engine, request, response, w))
+    FLOTILLA_SERVE(MvccGetByKey, MvccGetByKey,
+                   commands::MvccByKey(engine, request.key(), limits(), response->mutable_info()))
+    FLOTILLA_SERVE(KvScanLock, ScanLock, ScanLocks(request, response))
+    FLOTILLA_SERVE(KvDeleteRange, DeleteRange, DeleteRange(request, response))
 #undef FLOTILLA_SERVE
+    std::move(done)(
+        absl::UnimplementedError("the store does not know " + std::string(method.name)));
+  }
 
  private:
   commands::ReadLimits limits() const { return {.max_bytes = world_.max_answer_bytes}; }
