@@ -26,22 +26,10 @@ std::vector<std::string> PdAddressBook::Read(const env::FileSystem& files, const
   return {};
 }
 
-void PdAddressBook::Begin() {
-  written_ = Read(*files_, dir_);
-  loop_->Post([weak = weak_from_this()] {
-    if (const auto self = weak.lock()) self->Ask();
-  });
-}
-
-void PdAddressBook::Ask() {
-  if (loop_->stopping()) return;
-  pd_->GetMembers([weak = weak_from_this()](absl::StatusOr<pdpb::GetMembersResponse> members) {
-    const auto self = weak.lock();
-    if (self != nullptr && members.ok()) self->OnMembers(*members);
-  });
-  loop_->RunAfter(kInterval, [weak = weak_from_this()] {
-    if (const auto self = weak.lock()) self->Ask();
-  });
+void PdAddressBook::Poll() {
+  pd_->GetMembers(OnAnswer([this](const absl::StatusOr<pdpb::GetMembersResponse>& members) {
+    if (members.ok()) OnMembers(*members);
+  }));
 }
 
 void PdAddressBook::OnMembers(const pdpb::GetMembersResponse& members) {

@@ -3,22 +3,21 @@
 //
 //   PD   in the data directory: an address a line
 //
-// Thread: the event loop's, but for Read.
+// Thread: its own, but for Read.
 #ifndef FLOTILLA_STORE_PD_ADDRESS_BOOK_H_
 #define FLOTILLA_STORE_PD_ADDRESS_BOOK_H_
 
-#include <memory>
 #include <string>
 #include <vector>
 
 #include "common/env/file_system.h"
 #include "common/pdclient/pd_client.h"
-#include "common/rpc/event_loop.h"
 #include "store/file_writer.h"
+#include "store/heartbeat/pd_poller.h"
 
 namespace flotilla::store {
 
-class PdAddressBook : public std::enable_shared_from_this<PdAddressBook> {
+class PdAddressBook final : public PdPoller {
  public:
   static constexpr env::Duration kInterval = std::chrono::seconds(10);
 
@@ -26,23 +25,22 @@ class PdAddressBook : public std::enable_shared_from_this<PdAddressBook> {
   // have addresses too.
   static std::vector<std::string> Read(const env::FileSystem& files, const std::string& dir);
 
-  // What is pointed to must outlive the loop's callbacks.
-  PdAddressBook(const env::FileSystem* files, FileWriter* writer, std::string dir,
-                pdclient::PdClient* pd, rpc::EventLoop* loop)
-      : files_(files), writer_(writer), dir_(std::move(dir)), pd_(pd), loop_(loop) {}
-
-  // REQUIRES: the store is of this PD's cluster. Runs until the book is destroyed.
-  void Begin();
+  // What is pointed to must outlive it. REQUIRES: the store is of this PD's cluster.
+  PdAddressBook(const env::FileSystem& files, FileWriter* writer, std::string dir,
+                pdclient::PdClient* pd, const env::Clock* clock)
+      : PdPoller("pd-addresses", clock, kInterval),
+        writer_(writer),
+        dir_(std::move(dir)),
+        pd_(pd),
+        written_(Read(files, dir_)) {}
 
  private:
-  void Ask();
+  void Poll() override;
   void OnMembers(const pdpb::GetMembersResponse& members);
 
-  const env::FileSystem* const files_;
   FileWriter* const writer_;
   const std::string dir_;
   pdclient::PdClient* const pd_;
-  rpc::EventLoop* const loop_;
   std::vector<std::string> written_;  // Or given to the writer.
 };
 

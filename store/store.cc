@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <atomic>
 #include <chrono>
+#include <optional>
 #include <utility>
 
 #include "common/base/check.h"
@@ -80,9 +81,11 @@ class Store::Impl {
   const KeyCodec codec_;
   Foundation base_;
   Storage storage_;
-  std::shared_ptr<PdAddressBook> pd_addresses_;
+  std::optional<PdAddressBook> pd_addresses_;
   std::shared_ptr<PdCopy> pd_copy_;
-  std::shared_ptr<RightsFollower> rights_;
+  std::optional<RightsFollower> rights_;
+  // These pollers begin before the regions are recovered, which may take long.
+  env::ThreadScheduler early_pollers_{&base_.clock};
   std::unique_ptr<Exchange> exchange_;
   std::unique_ptr<StoreCore> core_;
   std::unique_ptr<Serving> serving_;
@@ -115,9 +118,9 @@ absl::Status Store::Impl::Start() {
   if (!identity.ok() && pd_copy_ != nullptr) pd_copy_->AwaitReport(kReportLimit);
   RETURN_IF_ERROR(identity.status());
   storage_.identity = *identity;
-  pd_addresses_ = std::make_shared<PdAddressBook>(&base_.files, storage_.writer.get(),
-                                                  config_.data_dir, &base_.pd, &base_.loop);
-  pd_addresses_->Begin();
+  pd_addresses_.emplace(base_.files, storage_.writer.get(), config_.data_dir, &base_.pd,
+                        &base_.clock);
+  pd_addresses_->AddTo(early_pollers_);
   if (!known.has_value()) {
     RETURN_IF_ERROR(OpenDatabases());
     KeepCopyOfPd(storage_.identity);
@@ -129,11 +132,12 @@ absl::Status Store::Impl::Start() {
   ASSIGN_OR_RETURN(storage_.generation,
                    RegisterStore(data, base_.pd, self, base_.random.Fork("generation")));
   if (base_.users != nullptr) {
-    rights_ =
-        std::make_shared<RightsFollower>(identity->store_id, codec_.version(), base_.users.get());
+    rights_.emplace(identity->store_id, codec_.version(), base_.users.get(), &base_.pd,
+                    &base_.clock);
     RETURN_IF_ERROR(FetchRights(*rights_, base_.pd));
-    rights_->Follow(&base_.pd, &base_.loop);
+    rights_->AddTo(early_pollers_);
   }
+  early_pollers_.Start();
   RETURN_IF_ERROR(OpenCore());
   return Serve();
 }
@@ -386,6 +390,7 @@ Store::Impl::~Impl() {
     StopStages();
   }
   if (core_ != nullptr) core_->StopGroups();
+  early_pollers_.Stop();
   base_.further_loops.Stop();
   base_.loop.Stop();
   serving_.reset();

@@ -174,10 +174,10 @@ void StoreCore::AddStages() {
   apis_.imports->SetWaker(deps_.scheduler->Add(apis_.imports.get()));
   consistency_.AddStages(*deps_.scheduler);
   reports_.heartbeat.SetWaker(deps_.scheduler->Add(&reports_.heartbeat));
-  deps_.scheduler->Add(&reports_.position);
-  deps_.scheduler->Add(&reports_.sync);
+  reports_.position.AddTo(*deps_.scheduler);
+  reports_.sync.AddTo(*deps_.scheduler);
   deps_.scheduler->Add(deps_.disk);
-  deps_.scheduler->Add(&reports_.usage);
+  reports_.usage.AddTo(*deps_.scheduler);
   tenants_.Connect(deps_.scheduler->Add(&tenants_), &host_.gates());
 }
 

@@ -1,6 +1,7 @@
 #include "store/heartbeat/pd_sync.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "common/base/history_keyspace.h"
@@ -17,30 +18,17 @@ namespace {
 
 // While the store catches up, has keys to delete, or PD waits for garbage collection.
 constexpr env::Duration kBusyInterval = std::chrono::seconds(1);
-// Between two looks whether PD has answered.
-constexpr env::Duration kAnswerPause = std::chrono::milliseconds(100);
 
 }  // namespace
 
-bool PdSync::RunOnce() {
-  const env::Instant now = parts_.clock->Now();
-  if (now < next_) return false;
-  if (!TakeAnswer()) {
-    next_ = now + kAnswerPause;
-    return false;
-  }
-  if (now >= next_question_) {
-    const keyspace::v1::DeletedKeyspaces deleted = parts_.codec->deleted_keyspaces().Get();
-    // Each time: a write that was let in before the deletion may still come.
-    // The list may come from the disk or the log, but the kind of entry depends on PD's version.
-    const bool is_clean = (has_answer_ || deleted.ranges().empty()) && Purge(deleted);
-    if (is_clean) purged_version_ = deleted.version();
-    next_question_ = now + (is_clean && catch_up_.is_done() ? kInterval : kBusyInterval);
-    asked_at_ = now;
-    Ask(deleted.version());
-  }
-  next_ = TakeAnswer() ? next_question_ : now + kAnswerPause;
-  return false;
+void PdSync::Poll() {
+  const keyspace::v1::DeletedKeyspaces deleted = parts_.codec->deleted_keyspaces().Get();
+  // Each time: a write that was let in before the deletion may still come.
+  // The list may come from the disk or the log, but the kind of entry depends on PD's version.
+  const bool is_clean = (has_answer_ || deleted.ranges().empty()) && Purge(deleted);
+  if (is_clean) purged_version_ = deleted.version();
+  if (!is_clean || !catch_up_.is_done()) PollWithin(kBusyInterval);
+  Ask(deleted.version());
 }
 
 bool PdSync::Purge(const keyspace::v1::DeletedKeyspaces& deleted) {
@@ -121,18 +109,9 @@ void PdSync::Ask(uint64_t refused_version) {
     request.set_safe_ts(min);
   }
   if (parts_.gc_report) *request.mutable_gc() = parts_.gc_report();
-  {
-    MutexLock lock(mailbox_->mutex);
-    mailbox_->is_waiting = true;
-  }
   parts_.pd->CallMethod<registry::v1::SyncRequest, registry::v1::SyncResponse>(
       "flotilla.registry.v1.StoreRegistry/Sync", std::move(request),
-      [mailbox = mailbox_](absl::StatusOr<registry::v1::SyncResponse> response) {
-        MutexLock lock(mailbox->mutex);
-        mailbox->is_waiting = false;
-        mailbox->is_pd_older = absl::IsUnimplemented(response.status());
-        if (response.ok()) mailbox->answer = *std::move(response);
-      });
+      OnAnswer(std::bind_front(&PdSync::Follow, this)));
 }
 
 void PdSync::FollowVersion(const std::string& text) {
@@ -141,33 +120,25 @@ void PdSync::FollowVersion(const std::string& text) {
   LOG_INFO("store {}: cluster version is now {}", parts_.store_id, version->ToString());
 }
 
-bool PdSync::TakeAnswer() {
-  std::optional<registry::v1::SyncResponse> answer;
-  {
-    MutexLock lock(mailbox_->mutex);
-    if (mailbox_->is_waiting) return false;
-    answer = std::exchange(mailbox_->answer, std::nullopt);
-    if (mailbox_->is_pd_older) catch_up_.OnReport(asked_at_, {});
-  }
-  if (!answer.has_value()) return true;
+void PdSync::Follow(const absl::StatusOr<registry::v1::SyncResponse>& answer) {
+  // An older PD does not report which regions lag.
+  if (absl::IsUnimplemented(answer.status())) catch_up_.OnReport(polled_at(), {});
+  if (!answer.ok()) return;
   const auto& lagging = answer->lagging_regions();
-  catch_up_.OnReport(asked_at_, {lagging.data(), static_cast<size_t>(lagging.size())});
+  catch_up_.OnReport(polled_at(), {lagging.data(), static_cast<size_t>(lagging.size())});
   has_answer_ = true;
   FollowVersion(answer->cluster_version());
   pd_time_ = std::max(pd_time_, answer->gc().now());
   if (answer->has_deleted()) {
     LOG_INFO("store {}: refusing requests for deleted keyspaces, as of version {} of their list",
              parts_.store_id, answer->deleted().version());
-    parts_.codec->deleted_keyspaces().Set(std::move(*answer->mutable_deleted()));
+    parts_.codec->deleted_keyspaces().Set(answer->deleted());
     // Their keys go at once.
-    next_question_ = parts_.clock->Now();
+    PollWithin(env::Duration::zero());
   }
-  if (parts_.on_gc_orders && parts_.on_gc_orders(answer->gc())) {
-    next_question_ = std::min(next_question_, parts_.clock->Now() + kBusyInterval);
-  }
+  if (parts_.on_gc_orders && parts_.on_gc_orders(answer->gc())) PollWithin(kBusyInterval);
   if (parts_.on_others_lack_cpu) parts_.on_others_lack_cpu(answer->others_lack_cpu());
   if (parts_.on_options) parts_.on_options({answer->options().begin(), answer->options().end()});
-  return true;
 }
 
 }  // namespace flotilla::store

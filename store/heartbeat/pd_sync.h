@@ -16,27 +16,23 @@
 #include <cstdint>
 #include <functional>
 #include <map>
-#include <memory>
-#include <optional>
 #include <string>
-#include <string_view>
 #include <vector>
 
-#include "common/base/mutex.h"
 #include "common/engine/kv_engine.h"
 #include "common/env/clock.h"
-#include "common/env/stage.h"
 #include "common/multiraft/proposal.h"
 #include "common/pdclient/pd_client.h"
 #include "flotilla/keyspace.pb.h"
 #include "store/format/cluster_version.h"
 #include "store/format/key_codec.h"
 #include "store/heartbeat/catch_up.h"
+#include "store/heartbeat/pd_poller.h"
 #include "store/region/region_index.h"
 
 namespace flotilla::store {
 
-class PdSync final : public env::Stage {
+class PdSync final : public PdPoller {
  public:
   static constexpr env::Duration kInterval = std::chrono::seconds(5);
 
@@ -67,43 +63,30 @@ class PdSync final : public env::Stage {
     std::function<uint64_t(const RegionView&)> safe_ts = nullptr;
   };
   explicit PdSync(const Parts& parts)
-      : parts_(parts), next_(parts.clock->Now()), catch_up_(parts.index, next_) {}
+      : PdPoller("pd-sync", parts.clock, kInterval),
+        parts_(parts),
+        catch_up_(parts.index, parts.clock->Now()) {}
 
   const CatchUp& catch_up() const { return catch_up_; }
 
-  std::string_view name() const override { return "pd-sync"; }
-  bool RunOnce() override;
-  std::optional<env::Instant> next_deadline() const override { return next_; }
   bool in_background() const override { return true; }
 
  private:
-  // Where the PD client leaves an answer, which may come after the end of this stage.
-  struct Mailbox {
-    Mutex mutex;
-    bool is_waiting ABSL_GUARDED_BY(mutex) = false;
-    bool is_pd_older ABSL_GUARDED_BY(mutex) = false;
-    std::optional<registry::v1::SyncResponse> answer ABSL_GUARDED_BY(mutex);
-  };
-
+  void Poll() override;
   void Ask(uint64_t refused_version);
   void FollowVersion(const std::string& text);
-  // False: PD has not answered yet.
-  bool TakeAnswer();
+  void Follow(const absl::StatusOr<registry::v1::SyncResponse>& answer);
   // False: this store holds keys of deleted keyspaces.
   bool Purge(const keyspace::v1::DeletedKeyspaces& deleted);
   bool PurgeRange(const KeyRange& keys);
   std::string DeletionOf(const Region& region, const KeyRange& range) const;
 
   const Parts parts_;
-  env::Instant next_;
   CatchUp catch_up_;
-  env::Instant asked_at_{};
-  env::Instant next_question_{};
   uint64_t purged_version_ = 0;
   bool has_answer_ = false;
   // The timestamp of the last response.
   uint64_t pd_time_ = 0;
-  const std::shared_ptr<Mailbox> mailbox_ = std::make_shared<Mailbox>();
 };
 
 }  // namespace flotilla::store

@@ -22,16 +22,11 @@ void RightsFollower::Ask(pdclient::PdClient& pd, pdclient::StatusCallback done) 
       });
 }
 
-void RightsFollower::Follow(pdclient::PdClient* pd, rpc::EventLoop* loop) {
-  Ask(*pd, [weak = weak_from_this(), directory = directory_, known = directory_->version(), pd,
-            loop](const absl::Status&) {
-    if (loop->stopping()) return;
+void RightsFollower::Poll() {
+  Ask(*pd_, OnAnswer([this, known = directory_->version()](const absl::Status&) {
     // Commands wait until all stores have reported a change, so that is done at once.
-    loop->RunAfter(directory->version() == known ? kInterval : env::Duration(0), [weak, pd, loop] {
-      const std::shared_ptr<RightsFollower> self = weak.lock();
-      if (self != nullptr && !loop->stopping()) self->Follow(pd, loop);
-    });
-  });
+    if (directory_->version() != known) PollWithin(env::Duration::zero());
+  }));
 }
 
 }  // namespace flotilla::store

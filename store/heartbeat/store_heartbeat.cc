@@ -101,35 +101,28 @@ void StoreHeartbeat::Send() {
 }
 
 PositionReport::PositionReport(const Start& start, const Parts& parts)
-    : start_(start),
+    : PdPoller("position", parts.clock, kInterval),
+      start_(start),
       parts_(parts),
       saved_(parts.metrics->AddGauge("flotilla_store_saved_position",
                                      "Durable Raft log position reported to PD, which recognizes "
-                                     "older copies of the data by it")),
-      next_(parts.clock->Now()) {}
+                                     "older copies of the data by it")) {}
 
-bool PositionReport::RunOnce() {
-  const env::Instant now = parts_.clock->Now();
-  if (now < next_) return false;
-  next_ = now + kInterval;
+void PositionReport::Poll() {
   registry::v1::SavePositionRequest request;
   request.set_store_id(start_.store_id.value());
   request.set_generation(start_.generation);
   request.set_position(parts_.log->DurablePosition());
-  parts_.pd->SaveStorePosition(
-      request,
-      [start = start_, fail_stop = parts_.fail_stop, saved = &saved_,
-       position = request.position()](absl::StatusOr<registry::v1::SavePositionResponse> response) {
-        if (!response.ok()) {
-          LOG_WARN("could not report the Raft log position to PD: {}",
-                   response.status().ToString());
-        } else if (response->superseded_by() != 0) {
-          env::StopForDisk(fail_stop, Superseded(start, response->superseded_by()));
-        } else {
-          saved->Set(static_cast<double>(position));
-        }
-      });
-  return false;
+  const auto on_saved = [this, position = request.position()](const auto& response) {
+    if (!response.ok()) {
+      LOG_WARN("could not report the Raft log position to PD: {}", response.status().ToString());
+    } else if (response->superseded_by() != 0) {
+      env::StopForDisk(parts_.fail_stop, Superseded(start_, response->superseded_by()));
+    } else {
+      saved_.Set(static_cast<double>(position));
+    }
+  };
+  parts_.pd->SaveStorePosition(request, OnAnswer(on_saved));
 }
 
 }  // namespace flotilla::store

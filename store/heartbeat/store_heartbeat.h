@@ -17,6 +17,7 @@
 #include "common/metrics/registry.h"
 #include "common/pdclient/pd_client.h"
 #include "common/raftlog/log_engine.h"
+#include "store/heartbeat/pd_poller.h"
 #include "store/region/region_index.h"
 
 namespace flotilla::store {
@@ -86,7 +87,7 @@ class StoreHeartbeat final : public env::Stage {
 // older copy of its data (pd/meta/store_memory.h).
 //
 // Thread: its own.
-class PositionReport final : public env::Stage {
+class PositionReport final : public PdPoller {
  public:
   static constexpr env::Duration kInterval = std::chrono::seconds(10);
 
@@ -96,7 +97,7 @@ class PositionReport final : public env::Stage {
     uint64_t generation = 0;
   };
 
-  // What it works with; all must outlive the stage, the last two the PD client's callbacks as well.
+  // What it works with; all must outlive the stage.
   struct Parts {
     const raftlog::LogEngine* log = nullptr;
     pdclient::PdClient* pd = nullptr;
@@ -108,15 +109,12 @@ class PositionReport final : public env::Stage {
   };
   PositionReport(const Start& start, const Parts& parts);
 
-  std::string_view name() const override { return "position"; }
-  bool RunOnce() override;
-  std::optional<env::Instant> next_deadline() const override { return next_; }
-
  private:
+  void Poll() override;
+
   const Start start_;
   const Parts parts_;
   metrics::Gauge& saved_;
-  env::Instant next_;
 };
 
 }  // namespace flotilla::store

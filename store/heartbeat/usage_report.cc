@@ -1,6 +1,6 @@
 #include "store/heartbeat/usage_report.h"
 
-#include <algorithm>
+#include <functional>
 #include <set>
 #include <utility>
 #include <vector>
@@ -12,17 +12,14 @@ using usage::v1::ReportRequest;
 using usage::v1::ReportResponse;
 
 constexpr char kReportMethod[] = "flotilla.usage.v1.Usage/Report";
-// Between two looks whether PD has answered, and between reports while audited writes pile up.
-constexpr env::Duration kReportPause = std::chrono::milliseconds(50);
 
 }  // namespace
 
 UsageReport::UsageReport(const Parts& parts, KeyspaceSizes sizes)
-    : parts_(parts),
+    : PdPoller("usage", &parts.tenants->clock(), kInterval, /*first_delay=*/kInterval),
+      parts_(parts),
       sizes_(std::move(sizes)),
-      sent_at_(parts.tenants->clock().Now()),
-      next_report_(sent_at_ + kInterval),
-      next_look_(next_report_) {}
+      sent_at_(parts.tenants->clock().Now()) {}
 
 void UsageReport::FetchQuotas(pdclient::PdClient& pd, pdclient::StatusCallback done) {
   ReportRequest request;
@@ -37,31 +34,19 @@ void UsageReport::FetchQuotas(pdclient::PdClient& pd, pdclient::StatusCallback d
       });
 }
 
-bool UsageReport::RunOnce() {
-  const env::Instant now = parts_.tenants->clock().Now();
-  std::optional<absl::StatusOr<ReportResponse>> answer;
-  {
-    MutexLock lock(mailbox_->mutex);
-    answer.swap(mailbox_->answer);
-  }
-  if (answer.has_value() && sent_entries_.has_value()) {
-    AuditBuffer& audit = parts_.tenants->audit();
-    if (answer->ok() || absl::IsUnimplemented(answer->status())) audit.Confirm(*sent_entries_);
-    sent_entries_.reset();
-    if (answer->ok()) Follow(**answer);
-    if (answer->ok() && audit.bytes() > AuditBuffer::kMaxReportBytes) next_report_ = now;
-  }
-  if (!sent_entries_.has_value() && now >= next_report_) Send(now);
-  next_look_ = sent_entries_.has_value() ? now + kReportPause : next_report_;
-  return false;
+void UsageReport::OnReported(int sent_entries, const absl::StatusOr<ReportResponse>& answer) {
+  AuditBuffer& audit = parts_.tenants->audit();
+  if (answer.ok() || absl::IsUnimplemented(answer.status())) audit.Confirm(sent_entries);
+  if (!answer.ok()) return;
+  Follow(*answer);
+  if (audit.bytes() > AuditBuffer::kMaxReportBytes) PollWithin(env::Duration::zero());
 }
 
-void UsageReport::Send(env::Instant now) {
+void UsageReport::Poll() {
   Tenants& tenants = *parts_.tenants;
-  next_report_ = now + kInterval;
   ReportRequest request;
   request.set_store_id(parts_.store_id.value());
-  request.set_seconds(env::Seconds(std::max(now - std::exchange(sent_at_, now), kReportPause)));
+  request.set_seconds(env::Seconds(polled_at() - std::exchange(sent_at_, polled_at())));
   const env::Duration cpu = parts_.process_cpu == nullptr ? cpu_ : parts_.process_cpu();
   std::set<uint32_t> keyspaces;
   for (usage::v1::Use& use : tenants.accounts().Take(cpu - std::exchange(cpu_, cpu))) {
@@ -87,13 +72,9 @@ void UsageReport::Send(env::Instant now) {
     }
   }
   tenants.audit().Peek(*request.mutable_entries());
-  sent_entries_ = request.entries_size();
-  parts_.pd->CallMethod<ReportRequest, ReportResponse>(
-      kReportMethod, std::move(request),
-      [mailbox = mailbox_](absl::StatusOr<ReportResponse> answer) {
-        MutexLock lock(mailbox->mutex);
-        mailbox->answer = std::move(answer);
-      });
+  const auto done =
+      OnAnswer(std::bind_front(&UsageReport::OnReported, this, request.entries_size()));
+  parts_.pd->CallMethod<ReportRequest, ReportResponse>(kReportMethod, std::move(request), done);
 }
 
 void UsageReport::Follow(const ReportResponse& answer) {

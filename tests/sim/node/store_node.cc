@@ -77,7 +77,7 @@ struct StoreNode::Running {
   std::unique_ptr<store::GrpcSnapshotConnector> connector;
   std::optional<WatchedLogEngine> log;
   std::unique_ptr<store::StoreCore> core;
-  std::shared_ptr<store::RightsFollower> rights;
+  std::optional<store::RightsFollower> rights;
 };
 
 StoreNode::StoreNode(const Place& place, const StoreNodeOptions& options, std::string name,
@@ -179,9 +179,9 @@ absl::Status StoreNode::FollowRights(Running& running, pdclient::PdClient& start
   Process& process = running.process;
   auth::Directory* const users = &process.users.emplace(&process.scheduler, &process.metrics);
   process.server.Guard(tls::Role::kStore, users);
-  running.rights = std::make_shared<store::RightsFollower>(id_, codec_->version(), users);
+  running.rights.emplace(id_, codec_->version(), users, running.pd.get(), &process.scheduler);
   RETURN_IF_ERROR(store::FetchRights(*running.rights, starting_pd));
-  running.rights->Follow(running.pd.get(), &process.loop);
+  running.rights->AddTo(process.scheduler);
   return absl::OkStatus();
 }
 

@@ -1,0 +1,34 @@
+#include "store/heartbeat/pd_poller.h"
+
+#include <algorithm>
+
+namespace flotilla::store {
+
+bool PdPoller::RunOnce() {
+  if (const env::Instant now = clock_->Now(); !is_waiting_ && now >= next_) {
+    is_waiting_ = true;
+    polled_at_ = now;
+    next_ = now + interval_;
+    Poll();
+  }
+  absl::AnyInvocable<void()> handle;
+  {
+    MutexLock lock(mailbox_->mutex);
+    handle = std::exchange(mailbox_->handle, nullptr);
+  }
+  if (handle == nullptr) return false;
+  is_waiting_ = false;
+  handle();
+  return clock_->Now() >= next_;
+}
+
+void PdPoller::PollWithin(env::Duration delay) {
+  next_ = std::min(next_, std::max(clock_->Now() + delay, polled_at_ + kMinInterval));
+}
+
+void PdPoller::SetWaker(env::Waker* waker) {
+  MutexLock lock(mailbox_->mutex);
+  mailbox_->waker = waker;
+}
+
+}  // namespace flotilla::store
