@@ -62,13 +62,12 @@ StoreCore::Writes::Writes(const StoreCoreOptions& options, StoreCore& store)
              options.min_table_bytes) {}
 
 StoreCore::Splits::Splits(const StoreDependencies& deps, multiraft::Replicator* replicator,
-                          const StoreCoreOptions& options, const ExpirySweeper::Parts& of_expiry)
+                          const StoreCoreOptions& options)
     : groups(deps.codec, deps.pd, deps.clock),
       splitter(deps.pd, replicator, &groups, deps.clock),
       for_clients(deps.pd, replicator, &groups, deps.clock, pdpb::ADMIN),
       for_load(deps.pd, replicator, &groups, deps.clock, pdpb::LOAD),
       checker(deps.engine, deps.background(), &groups, &splitter, options.split),
-      expiry(of_expiry),
       load(&for_load, &groups, deps.clock, LoadLimitsOf(options.live), deps.metrics,
            deps.cpu_times) {}
 
@@ -134,7 +133,8 @@ StoreCore::StoreCore(const StoreCoreOptions& options, const StoreIdentity& ident
       reads_(options.reads, deps_.clock, &in_flight_, deps_.metrics, options.host.slow_after,
              deps_.are_clients_well),
       writes_(options, *this),
-      splits_(deps_, &host_, options, PartsOfExpiry(options.expiry_interval)),
+      splits_(deps_, &host_, options),
+      expiry_(PartsOfExpiry(options.expiry_interval)),
       reports_{
           ClusterVersion(),
           LiveOptions(options.live,
@@ -169,7 +169,7 @@ void StoreCore::AddStages() {
   writes_.admission.SetWaker(deps_.scheduler->Add(&writes_.admission));
   reads_.AddStages(*deps_.scheduler);
   splits_.checker.SetWaker(deps_.scheduler->Add(&splits_.checker));
-  splits_.expiry.SetWaker(deps_.scheduler->Add(&splits_.expiry));
+  expiry_.SetWaker(deps_.scheduler->Add(&expiry_));
   txns_.AddStages(*deps_.scheduler);
   apis_.imports->SetWaker(deps_.scheduler->Add(apis_.imports.get()));
   consistency_.AddStages(*deps_.scheduler);

@@ -174,16 +174,15 @@ class StoreCore {
     WriteAdmission admission;
     TableMaker tables;
   };
-  // What the store does to regions that it leads, because of what is in them.
+  // These split the regions that the store leads.
   struct Splits {
     Splits(const StoreDependencies& deps, multiraft::Replicator* replicator,
-           const StoreCoreOptions& options, const ExpirySweeper::Parts& of_expiry);
+           const StoreCoreOptions& options);
     KeyGroups groups;
     PdRegionSplitter splitter;
     PdRegionSplitter for_clients;
     PdRegionSplitter for_load;
     SplitChecker checker;
-    ExpirySweeper expiry;
     LoadSplitter load;
   };
   // Exchange with PD about the store as a whole.
@@ -240,6 +239,7 @@ class StoreCore {
   ReadPool reads_;
   Writes writes_;
   Splits splits_;
+  ExpirySweeper expiry_;
   Reports reports_;
   InstructionHandler instructions_;
   Transactions txns_;
