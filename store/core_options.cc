@@ -17,7 +17,6 @@ uint64_t TotalLogBytesOf(const StoreConfig& config) {
 }
 
 void FitLogLimits(const StoreConfig& config, multiraft::HostConfig& host) {
-  host.max_log_bytes = config.live.LogBytesPerRegion();
   host.max_total_log_bytes = TotalLogBytesOf(config);
   if (config.raft.max_total_log_bytes != 0) return;
   // The segments may take twice as much. Each is an open file, and a start reads them all.
@@ -41,7 +40,6 @@ multiraft::HostConfig HostConfigOf(const StoreConfig& config) {
   host.slow_after = config.live.slow_requests;
   host.max_entry_bytes = config.raft.max_entry_bytes;
   FitLogLimits(config, host);
-  host.max_log_entries = config.live.max_log_entries;
   host.entry_cache_bytes = config.raft.entry_cache_bytes;
   // Half of it is for what waits to be applied, a quarter for the log's disk: leaders on other
   // stores may fill both to twice their limits. The rest is for messages: those that a worker has
@@ -56,18 +54,8 @@ multiraft::HostConfig HostConfigOf(const StoreConfig& config) {
   return host;
 }
 
-RegionPeerConfig PeerConfigOf(const StoreConfig& config) {
-  RegionPeerConfig peer;
-  peer.heartbeat_interval = config.live.region_heartbeat_interval;
-  peer.merge_timeout = config.live.merge_timeout;
-  peer.check_after_bytes = SplitLimits::StepOf(config.live.split_bytes);
-  peer.check_after_keys = SplitLimits::StepOf(config.live.split_keys);
-  return peer;
-}
-
 WriteLimits WriteLimitsOf(const StoreConfig& config, const multiraft::HostConfig& host) {
   WriteLimits limits;
-  limits.delay = config.live.write_delay;
   limits.min_bytes = config.admission.min_write_bytes;
   // A log's queue also has the entries of leaders elsewhere, about as many from each. When it is
   // full it refuses, while writes beyond this limit wait.
@@ -88,28 +76,40 @@ WriteLimits WriteLimitsOf(const StoreConfig& config, const multiraft::HostConfig
 StoreCoreOptions CoreOptionsOf(const StoreConfig& config) {
   StoreCoreOptions options;
   options.host = HostConfigOf(config);
-  options.peer = PeerConfigOf(config);
-  options.split = {.region_bytes = config.live.split_bytes, .region_keys = config.live.split_keys};
   options.kv = {.max_entry_bytes = config.raft.max_entry_bytes,
                 .max_scan_bytes = config.storage.max_scan_bytes};
-  options.query.is_enabled = config.live.serves_queries;
   options.reads = ReadPoolSizeOf(config);
   options.query.heap_bytes *= options.reads.piece_threads;
   options.in_flight = {.requests = config.admission.max_requests,
                        .bytes = config.admission.max_bytes};
-  options.shared_delay = config.live.shared_delay;
   options.writes = WriteLimitsOf(config, options.host);
   options.snapshot.registry.root = absl::StrCat(config.data_dir, "/snapshot");
-  options.snapshot.registry.max_bytes = config.live.max_snapshot_bytes;
   options.import_dir = absl::StrCat(config.data_dir, "/import");
-  options.max_import_bytes = config.live.max_import_bytes;
   options.pings_pd = true;
-  options.live = config.live;
-  options.snapshot.sender.bytes_per_second = config.live.snapshot_bytes_per_second;
-  options.consistency.interval = config.live.consistency_interval;
-  options.consistency.bytes_per_second = config.live.consistency_bytes_per_second;
-  options.consistency.timeout = config.live.consistency_timeout;
   return options;
+}
+
+void BindLiveOptions(LiveOptions& live, StoreCoreOptions& options) {
+  using Live = config::LiveStoreOptions;
+  live.Bind(&Live::LogBytesPerRegion, options.host.max_log_bytes);
+  live.Bind(&Live::max_log_entries, options.host.max_log_entries);
+  live.Bind(&Live::region_heartbeat_interval, options.peer.heartbeat_interval);
+  live.Bind(&Live::merge_timeout, options.peer.merge_timeout);
+  live.Bind(&Live::serves_queries, options.query.is_enabled);
+  live.Bind(&Live::write_delay, options.writes.delay);
+  live.Bind(&Live::shared_delay, options.shared_delay);
+  live.Bind(&Live::max_import_bytes, options.max_import_bytes);
+  live.Bind(&Live::max_snapshot_bytes, options.snapshot.registry.max_bytes);
+  live.Bind(&Live::snapshot_bytes_per_second, options.snapshot.sender.bytes_per_second);
+  live.Bind(&Live::consistency_interval, options.consistency.interval);
+  live.Bind(&Live::consistency_bytes_per_second, options.consistency.bytes_per_second);
+  live.Bind(&Live::consistency_timeout, options.consistency.timeout);
+  live.Bind(&Live::split_bytes, options.split.region_bytes);
+  live.Bind(&Live::split_keys, options.split.region_keys);
+  live.Bind([](const Live& now) { return SplitLimits::StepOf(now.split_bytes); },
+            options.peer.check_after_bytes);
+  live.Bind([](const Live& now) { return SplitLimits::StepOf(now.split_keys); },
+            options.peer.check_after_keys);
 }
 
 rpc::ServerOptions ServerOptionsOf(const StoreConfig& config, const tls::Guard& guard,

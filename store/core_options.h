@@ -15,6 +15,8 @@ inline constexpr uint64_t kCachesBeforePartitions = 8;
 
 // `config`: after FitMemory and FitThreads. The rest of the options is the process's.
 StoreCoreOptions CoreOptionsOf(const StoreConfig& config);
+// Makes the settings that may change at run time follow `live`.
+void BindLiveOptions(LiveOptions& live, StoreCoreOptions& options);
 rpc::ServerOptions ServerOptionsOf(const StoreConfig& config, const tls::Guard& guard,
                                    const auth::Directory* users, rpc::InFlight* in_flight,
                                    const rpc::FurtherLoops& loops);

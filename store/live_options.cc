@@ -1,7 +1,6 @@
 #include "store/live_options.h"
 
 #include <nlohmann/json.hpp>
-#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "common/base/log.h"
@@ -21,11 +20,6 @@ std::map<std::string, std::string> TextsOf(config::LiveStoreOptions live) {
 }
 
 }  // namespace
-
-void LiveOptions::AddListener(OnChange on_change) {
-  MutexLock lock(mutex_);
-  listeners_.push_back(std::move(on_change));
-}
 
 void LiveOptions::Reload(const config::LiveStoreOptions& own, std::vector<std::string>& changed) {
   MutexLock lock(mutex_);
@@ -83,13 +77,12 @@ void LiveOptions::Update() {
     const absl::Status status = config::SetText(options, name, text);
     if (!status.ok()) LOG_WARN("ignored an option that was set through PD: {}", status.ToString());
   }
-  if (live == present_) return;
   const std::map<std::string, std::string> before = TextsOf(present_);
   for (const auto& [name, value] : TextsOf(live)) {
     if (before.at(name) != value)
       LOG_INFO("option {} changed from {} to {}", name, before.at(name), value);
   }
-  for (const OnChange& listener : listeners_) listener(present_, live);
+  for (const Watcher& watcher : watchers_) watcher(present_, live);
   present_ = live;
 }
 

@@ -12,20 +12,36 @@
 #include <vector>
 
 #include "common/base/mutex.h"
+#include "common/base/tunable.h"
 #include "common/config/live_store_options.h"
 
 namespace flotilla::store {
 
 class LiveOptions {
  public:
-  // Applies new values to the store. Called with one change at a time.
-  using OnChange = std::function<void(const config::LiveStoreOptions& before,
-                                      const config::LiveStoreOptions& now)>;
+  explicit LiveOptions(const config::LiveStoreOptions& own) : own_(own), present_(own) {}
 
-  LiveOptions(const config::LiveStoreOptions& own, OnChange on_change)
-      : listeners_{std::move(on_change)}, own_(own), present_(own) {}
-  // It is called for later changes.
-  void AddListener(OnChange on_change);
+  // `select` is a member of config::LiveStoreOptions, or a function of them. Returns its value, and
+  // calls `on_change` with each later one. Watchers are called under a lock, in the order in which
+  // they were added.
+  template <typename Select, typename OnChange>
+  auto Watch(Select select, OnChange on_change) {
+    MutexLock lock(mutex_);
+    watchers_.emplace_back([select, on_change](const auto& before, const auto& now) {
+      const auto& value = std::invoke(select, now);
+      if (value != std::invoke(select, before)) on_change(value);
+    });
+    return std::invoke(select, present_);
+  }
+  // Makes `setting` and its later copies follow the value of `select`.
+  template <typename T, typename Select>
+  void Bind(Select select, Tunable<T>& setting) {
+    MutexLock lock(mutex_);
+    setting = std::invoke(select, present_);
+    watchers_.emplace_back([select, setting](const auto& /*before*/, const auto& now) mutable {
+      setting.Set(std::invoke(select, now));
+    });
+  }
 
   // The store's own configuration has changed. An option that is set through PD keeps that value
   // until it is reset there. Removes the names of these options from `changed`.
@@ -41,10 +57,13 @@ class LiveOptions {
   std::string ToJson(std::string_view at_start) const;
 
  private:
+  using Watcher = std::function<void(const config::LiveStoreOptions& before,
+                                     const config::LiveStoreOptions& now)>;
+
   void Update() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   mutable Mutex mutex_;
-  std::vector<OnChange> listeners_ ABSL_GUARDED_BY(mutex_);
+  std::vector<Watcher> watchers_ ABSL_GUARDED_BY(mutex_);
   config::LiveStoreOptions own_ ABSL_GUARDED_BY(mutex_);
   std::map<std::string, std::string> texts_ ABSL_GUARDED_BY(mutex_);
   config::LiveStoreOptions present_ ABSL_GUARDED_BY(mutex_);

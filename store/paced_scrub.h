@@ -8,24 +8,25 @@
 #include <utility>
 
 #include "common/engine/scrubber.h"
+#include "store/live_options.h"
 #include "store/snapshot/pacer.h"
-#include "store/store_config.h"
 
 namespace flotilla::store {
 
 class PacedScrub {
  public:
-  PacedScrub(const StoreConfig& config, engine::Scrubber::Parts parts)
-      : pace_(Pacer(config.live.scrub_bytes_per_second, /*are_clients_well=*/nullptr), parts.clock),
-        scrubber_(Configured(config, std::move(parts))) {}
+  // `live` must not change after this object's end, or its scheduler's.
+  PacedScrub(LiveOptions* live, engine::Scrubber::Parts parts)
+      : live_(live),
+        pace_(Pacer(live->Watch(&config::LiveStoreOptions::scrub_bytes_per_second,
+                                [this](uint64_t rate) { pace_.SetMaxRate(rate); }),
+                    /*are_clients_well=*/nullptr),
+              parts.clock),
+        scrubber_(Configured(std::move(parts))) {}
 
-  env::Stage* stage() { return &scrubber_; }
-  void SetWaker(env::Waker* waker) { waker_ = waker; }
-  // Thread-safe. REQUIRES: SetWaker was called.
-  void Change(const config::LiveStoreOptions& options) {
-    pace_.SetMaxRate(options.scrub_bytes_per_second);
-    scrubber_.SetInterval(options.scrub_interval);
-    waker_->Wake();
+  void AddTo(env::Scheduler& scheduler) {
+    live_->Watch(&config::LiveStoreOptions::scrub_interval,
+                 [waker = scheduler.Add(&scrubber_)](env::Duration) { waker->Wake(); });
   }
   // The scrubber is stopped first, so that it reads nothing more when its pause ends.
   void Stop() {
@@ -34,15 +35,15 @@ class PacedScrub {
   }
 
  private:
-  engine::Scrubber::Parts Configured(const StoreConfig& config, engine::Scrubber::Parts parts) {
-    parts.interval = config.live.scrub_interval;
+  engine::Scrubber::Parts Configured(engine::Scrubber::Parts parts) {
+    live_->Bind(&config::LiveStoreOptions::scrub_interval, parts.interval);
     parts.on_read = [this](uint64_t bytes) { pace_.OnDone(bytes); };
     return parts;
   }
 
+  LiveOptions* const live_;
   WorkPace pace_;
   engine::Scrubber scrubber_;
-  env::Waker* waker_ = nullptr;
 };
 
 }  // namespace flotilla::store

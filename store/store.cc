@@ -12,6 +12,7 @@
 #include "common/base/check.h"
 #include "common/base/log.h"
 #include "common/base/mutex.h"
+#include "common/base/recent_log.h"
 #include "common/base/status_macros.h"
 #include "common/config/own_address.h"
 #include "common/diagnostics/diagnostics.h"
@@ -42,6 +43,17 @@ void Pause(env::Duration time) {
   never.WaitFor(mutex, time);
 }
 
+void WatchLogOptions(LiveOptions& live) {
+  live.Watch(&config::LiveStoreOptions::slow_requests, [](env::Duration limit) {
+    if (base::RecentLog* const log = base::RecentLog::Find())
+      log->slow_requests().SetLogLimit(limit);
+  });
+  live.Watch(&config::LiveStoreOptions::log_level, [](const std::string& level) {
+    const absl::Status status = base::SetLogLevel(level);
+    if (!status.ok()) LOG_WARN("could not change the log level: {}", status.ToString());
+  });
+}
+
 }  // namespace
 
 class Store::Impl {
@@ -57,7 +69,7 @@ class Store::Impl {
   void Drain(env::Duration limit);
   void Reload(const StoreConfig& config, std::vector<std::string>& changed) {
     base_.guard.Reload(config.security, changed);
-    core_->live_options().Reload(config.live, changed);
+    live_.Reload(config.live, changed);
   }
 
  private:
@@ -79,6 +91,7 @@ class Store::Impl {
   const StoreConfig config_;
   const std::string config_json_;
   const KeyCodec codec_;
+  LiveOptions live_{config_.live};
   Foundation base_;
   Storage storage_;
   std::optional<PdAddressBook> pd_addresses_;
@@ -192,7 +205,7 @@ absl::Status Store::Impl::OpenEngines() {
   storage_.reclaimer = std::make_unique<engine::SpaceReclaimer>(
       storage_.engine.get(), &base_.clock, data.garbage_bytes,
       [disk = storage_.disk.get()] { return disk->room_to_leave(); });
-  storage_.scrub.emplace(config_,
+  storage_.scrub.emplace(&live_,
                          engine::Scrubber::Parts{storage_.engine.get(), &base_.files, &base_.clock,
                                                  &base_.metrics, &base_.fail_stop});
   raftlog::MigratingLogOptions log = LogOptionsOf(config_);
@@ -230,6 +243,7 @@ absl::Status Store::Impl::OpenCore() {
   dependencies.pool = &base_.pool;
   dependencies.metrics = &base_.metrics;
   dependencies.fail_stop = &base_.fail_stop;
+  dependencies.live = &live_;
   dependencies.disk = storage_.disk.get();
   dependencies.users = base_.users.get();
   dependencies.thread_cpu = &env::ThreadCpuTime;
@@ -239,6 +253,8 @@ absl::Status Store::Impl::OpenCore() {
   // As if the process manager had asked for it: leaders are transferred, and nothing else is to do.
   dependencies.on_removed = [] { kill(getpid(), SIGTERM); };
   StoreCoreOptions options = CoreOptionsOf(config_);
+  BindLiveOptions(live_, options);
+  WatchLogOptions(live_);
   options.snapshot.sender.are_clients_well = storage_.AreClientsWell();
   options.generation = storage_.generation;
   options.snapshot.check_pace = storage_.check_pace.get();
@@ -249,9 +265,7 @@ absl::Status Store::Impl::OpenCore() {
                         return engine->DiskBytes() + log_engine->ApproximateBytes();
                       }));
   exchange_->scheduler.Add(storage_.reclaimer.get());
-  storage_.scrub->SetWaker(exchange_->scheduler.Add(storage_.scrub->stage()));
-  core_->live_options().AddListener(
-      [this](const auto&, const auto& now) { storage_.scrub->Change(now); });
+  storage_.scrub->AddTo(exchange_->scheduler);
   exchange_->scheduler.Add(&storage_.table_format.emplace(
       storage_.engine.get(), &base_.clock, &base_.fail_stop,
       [this] { return core_->cluster_version().Has(features::kTableFormat6); },
@@ -288,7 +302,7 @@ absl::Status Store::Impl::AddKeeper() {
 
 void Store::Impl::AddDebugService() {
   diagnostics::DebugService::Parts parts{&base_.clock, &base_.metrics, storage_.disk.get()};
-  parts.pages["config"] = [this] { return core_->live_options().ToJson(config_json_); };
+  parts.pages["config"] = [this] { return live_.ToJson(config_json_); };
   parts.pages["regions"] = [this] { return RegionsToJson(core_->index()); };
   parts.pages["region-metrics"] = [this] {
     metrics::Samples samples;
@@ -322,8 +336,8 @@ absl::Status Store::Impl::ServeStatus() {
   AddStatusRoutes(serving_->http,
                   {.cluster_id = storage_.identity.cluster_id,
                    .store_id = storage_.identity.store_id,
-                   .config_json = [this] { return core_->live_options().ToJson(config_json_); },
-                   .set_options = std::bind_front(&LiveOptions::SetOwn, &core_->live_options()),
+                   .config_json = [this] { return live_.ToJson(config_json_); },
+                   .set_options = std::bind_front(&LiveOptions::SetOwn, &live_),
                    .index = &core_->index(),
                    .has_caught_up = [this] { return core_->catch_up().is_done(); },
                    .lagging_regions = [this] { return core_->catch_up().lagging_regions(); },

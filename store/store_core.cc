@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "common/base/log.h"
-#include "common/base/recent_log.h"
 #include "common/base/status_macros.h"
 #include "store/import/import_api.h"
 #include "store/operation/erase.h"
@@ -68,8 +67,9 @@ StoreCore::Splits::Splits(const StoreDependencies& deps, multiraft::Replicator* 
       for_clients(deps.pd, replicator, &groups, deps.clock, pdpb::ADMIN),
       for_load(deps.pd, replicator, &groups, deps.clock, pdpb::LOAD),
       checker(deps.engine, deps.background(), &groups, &splitter, options.split),
-      load(&for_load, &groups, deps.clock, LoadLimitsOf(options.live), deps.metrics,
-           deps.cpu_times) {}
+      load(&for_load, &groups, deps.clock,
+           deps.live->Watch(&LoadLimitsOf, std::bind_front(&LoadSplitter::SetLimits, &load)),
+           deps.metrics, deps.cpu_times) {}
 
 StoreCore::Apis::Apis(const KvDependencies& deps, const StoreCoreOptions& options, StoreCore& store)
     : kv(deps, options.kv),
@@ -137,8 +137,6 @@ StoreCore::StoreCore(const StoreCoreOptions& options, const StoreIdentity& ident
       expiry_(PartsOfExpiry(options.expiry_interval)),
       reports_{
           ClusterVersion(),
-          LiveOptions(options.live,
-                      [this](const auto& before, const auto& now) { Change(before, now); }),
           StoreHeartbeat(identity.store_id, &index_, deps_.pd, deps_.clock,
                          DescribeDisk(&host_, deps_.disk, std::move(used_bytes)),
                          {.interval = options.heartbeat_interval,
@@ -163,6 +161,9 @@ StoreCore::StoreCore(const StoreCoreOptions& options, const StoreIdentity& ident
              deps_.background(), reads_.plans()}),
       apis_(PartsOfRequests(&txns_.history()), options, *this) {
   AddStages();
+  // A leader takes a new interval with its next heartbeat.
+  deps_.live->Watch(&config::LiveStoreOptions::region_heartbeat_interval,
+                    [this](env::Duration) { manager_.ReportAll(); });
 }
 
 void StoreCore::AddStages() {
@@ -256,48 +257,13 @@ PdSync::Parts StoreCore::PartsOfSync() {
       .pd = deps_.pd,
       .clock = deps_.clock,
       .cluster_version = &reports_.cluster_version,
-      .on_options = [this](const auto& texts) { reports_.live.Apply(texts); },
+      .on_options = [this](const auto& texts) { deps_.live->Apply(texts); },
       .hot_keys = [this] { return splits_.load.HotKeys(); },
       .lacks_cpu = [this] { return splits_.load.cpu().LacksCpu(splits_.load.limits().busy_cpu); },
       .on_others_lack_cpu = [this](bool lack) { splits_.load.cpu().OnOthers(lack); },
       .gc_report = [this] { return txns_.gc().Report(); },
       .on_gc_orders = [this](const auto& orders) { return txns_.gc().Follow(orders); },
       .safe_ts = [this](const RegionView& view) { return txns_.SafeTs(view); }};
-}
-
-void StoreCore::Change(const config::LiveStoreOptions& before,
-                       const config::LiveStoreOptions& now) {
-  snapshots_->SetBytesPerSecond(now.snapshot_bytes_per_second);
-  consistency_.Change(now.consistency_interval, now.consistency_bytes_per_second);
-  splits_.load.SetLimits(LoadLimitsOf(now));
-  // These have values of their own in StoreCoreOptions, which hold until a change.
-  if (now.split_bytes != before.split_bytes || now.split_keys != before.split_keys) {
-    splits_.checker.SetLimits({now.split_bytes, now.split_keys});
-  }
-  if (now.serves_queries != before.serves_queries) apis_.queries.SetEnabled(now.serves_queries);
-  if (now.write_delay != before.write_delay) writes_.limiter.SetDelay(now.write_delay);
-  if (now.shared_delay != before.shared_delay) tenants_.SetSharedDelay(now.shared_delay);
-  if (now.max_import_bytes != before.max_import_bytes)
-    apis_.imports->SetMaxBytes(now.max_import_bytes);
-  if (now.max_log_entries != before.max_log_entries ||
-      now.LogBytesPerRegion() != before.LogBytesPerRegion()) {
-    host_.SetLogLimits(now.max_log_entries, now.LogBytesPerRegion());
-  }
-  if (now.region_heartbeat_interval != before.region_heartbeat_interval ||
-      now.merge_timeout != before.merge_timeout) {
-    manager_.SetTimes(now.region_heartbeat_interval, now.merge_timeout);
-    manager_.ReportAll();
-  }
-  if (now.max_snapshot_bytes != before.max_snapshot_bytes)
-    snapshots_->registry().SetMaxBytes(now.max_snapshot_bytes);
-  if (now.consistency_timeout != before.consistency_timeout)
-    consistency_.checker().SetTimeout(now.consistency_timeout);
-  if (base::RecentLog* const log = base::RecentLog::Find())
-    log->slow_requests().SetLogLimit(now.slow_requests);
-  // Else the level that was set over HTTP stays.
-  if (now.log_level == before.log_level) return;
-  const absl::Status status = base::SetLogLevel(now.log_level);
-  if (!status.ok()) LOG_WARN("could not change the log level: {}", status.ToString());
 }
 
 absl::StatusOr<std::unique_ptr<StoreCore>> StoreCore::Open(const StoreCoreOptions& options,

@@ -11,6 +11,8 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "common/base/tunable.h"
+#include "common/config/live_store_options.h"
 #include "common/disk/disk_reserve.h"
 #include "common/engine/kv_engine.h"
 #include "common/env/clock.h"
@@ -70,18 +72,16 @@ struct StoreCoreOptions {
   WriteLimits writes;
   uint64_t min_table_bytes = TableMaker::kMinBytes;
   rpc::InFlightLimits in_flight;
-  env::Duration shared_delay = Tenants::Options().shared_delay;
+  Tunable<env::Duration> shared_delay = Tenants::Options().shared_delay;
   SnapshotOptions snapshot;
   ConsistencyOptions consistency;
   // Where imported pairs wait to be ingested, and how many bytes of them may.
   std::string import_dir = "import";
-  uint64_t max_import_bytes = 16ull << 30;
+  Tunable<uint64_t> max_import_bytes = config::LiveStoreOptions().max_import_bytes;
   env::Duration heartbeat_interval = StoreHeartbeatOptions{}.interval;
   bool pings_pd = false;
   // Between two searches of a region for expired keys, at least.
   env::Duration expiry_interval = ExpirySweeper::kInterval;
-  // As configured; PD may change them while the store runs.
-  config::LiveStoreOptions live;
 };
 
 // All must outlive the store.
@@ -105,6 +105,8 @@ struct StoreDependencies {
   // The reserve on the data directory's disk. It becomes a stage of `scheduler`.
   disk::DiskReserve* disk = nullptr;
   env::FailStop* fail_stop = nullptr;
+  // It gets the options that are set through PD, and must not change after the store's end.
+  LiveOptions* live = nullptr;
   // May be empty.
   OnStoreRemoved on_removed;
   // Null without TLS.
@@ -151,7 +153,6 @@ class StoreCore {
   const StoreIdentity& identity() const { return identity_; }
   // Ask it before proposing a kind of log entry that release 0.1.0 does not know.
   const ClusterVersion& cluster_version() const { return reports_.cluster_version; }
-  LiveOptions& live_options() { return reports_.live; }
   const CatchUp& catch_up() const { return reports_.sync.catch_up(); }
   RegionIndex& index() { return index_; }
   rpc::InFlight& in_flight() { return in_flight_; }
@@ -188,7 +189,6 @@ class StoreCore {
   // Exchange with PD about the store as a whole.
   struct Reports {
     ClusterVersion cluster_version;
-    LiveOptions live;
     StoreHeartbeat heartbeat;
     PositionReport position;
     PdSync sync;
@@ -219,9 +219,6 @@ class StoreCore {
   PdSync::Parts PartsOfSync();
   absl::Status OpenSnapshots(const SnapshotOptions& options);
   absl::Status Recover();
-
-  // Applies new option values.
-  void Change(const config::LiveStoreOptions& before, const config::LiveStoreOptions& now);
 
   const StoreIdentity identity_;
   const StoreDependencies deps_;

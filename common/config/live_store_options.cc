@@ -1,6 +1,8 @@
 #include "common/config/live_store_options.h"
 
 #include <algorithm>
+#include <iterator>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "common/base/units.h"
@@ -34,12 +36,6 @@ void AddLoadSplit(OptionSet& options, LiveStoreOptions& live) {
                "split.hot-requests. 0: no limit; else at least 10.",
                "percent"},
               {0, 100'000});
-  options.Add(&live.busy_cpu_percent,
-              {"split.busy-cpu",
-               "Share of a CPU core that a store's busiest thread must need before hot regions are "
-               "split; another store must also have a spare core. 0: they are split in any case.",
-               "percent"},
-              {0, 100});
   options.AddCheck([&live]() -> absl::Status {
     const auto check = [](const char* name, uint64_t value, uint64_t min) {
       if (value == 0 || value >= min) return absl::OkStatus();
@@ -51,6 +47,15 @@ void AddLoadSplit(OptionSet& options, LiveStoreOptions& live) {
     status.Update(check("split.hot-cpu", live.hot_cpu_percent, kMinHotCpuPercent));
     return status;
   });
+}
+
+void AddBusySplit(OptionSet& options, LiveStoreOptions& live) {
+  options.Add(&live.busy_cpu_percent,
+              {"split.busy-cpu",
+               "Share of a CPU core that a store's busiest thread must need before hot regions are "
+               "split; another store must also have a spare core. 0: they are split in any case.",
+               "percent"},
+              {0, 100});
 }
 
 void AddRequests(OptionSet& options, LiveStoreOptions& live) {
@@ -141,9 +146,7 @@ void AddReplication(OptionSet& options, LiveStoreOptions& live) {
       {milliseconds(1000), milliseconds(3'600'000)});
 }
 
-}  // namespace
-
-void AddLiveStoreOptions(OptionSet& options, LiveStoreOptions& live) {
+void AddLogAndBackground(OptionSet& options, LiveStoreOptions& live) {
   options.Add(&live.log_level, {"log.level", "Minimum level of log lines."},
               {"trace", "debug", "info", "warning", "error"});
   options.AddSize(&live.snapshot_bytes_per_second,
@@ -161,10 +164,31 @@ void AddLiveStoreOptions(OptionSet& options, LiveStoreOptions& live) {
                   {"consistency-check.bytes-per-second",
                    "Maximum bytes that this store reads per second to compare replicas."},
                   {64 * kKiB, 64 * kGiB});
-  AddLoadSplit(options, live);
-  AddSizesAndScrub(options, live);
-  AddRequests(options, live);
-  AddReplication(options, live);
+}
+
+// In the order of their releases, which is also that of the help text.
+constexpr std::pair<decltype(&AddLiveStoreOptions), Feature> kDeclarations[] = {
+    {&AddLogAndBackground, features::kStoreOptions},
+    {&AddLoadSplit, features::kStoreOptions},
+    {&AddBusySplit, features::kBusySplits},
+    {&AddSizesAndScrub, features::kMoreStoreOptions},
+    {&AddRequests, features::kMoreStoreOptions},
+    {&AddReplication, features::kMoreStoreOptions}};
+
+}  // namespace
+
+void AddLiveStoreOptions(OptionSet& options, LiveStoreOptions& live) {
+  for (const auto& [add, feature] : kDeclarations) add(options, live);
+}
+
+Release FirstReleaseWithStoreOption(std::string_view name) {
+  LiveStoreOptions live;
+  OptionSet options("flotilla-store", "");
+  for (const auto& [add, feature] : kDeclarations) {
+    add(options, live);
+    if (std::ranges::count(options.options(), name, &Option::name) > 0) return feature.release;
+  }
+  return std::rbegin(kDeclarations)->second.release;
 }
 
 absl::Status SetText(const OptionSet& options, const std::string& name, const std::string& text) {

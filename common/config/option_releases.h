@@ -8,24 +8,22 @@
 #include <utility>
 
 #include "common/base/release.h"
+#include "common/config/live_store_options.h"
 
 namespace flotilla::config {
 
 // None: every release knows it.
 inline std::optional<Release> FirstReleaseWith(std::string_view option) {
+  constexpr std::string_view kOfStores = "store.";
+  if (option.starts_with(kOfStores)) {
+    return FirstReleaseWithStoreOption(option.substr(kOfStores.size()));
+  }
   // The first entry counts that the name begins with. A test in tests/pd counts the options.
   constexpr std::pair<std::string_view, Feature> kAdded[] = {
       {"gc.automatic", features::kGc},
       {"gc.retention", features::kGc},
       {"gc.", features::kGcYielding},
-      {"schedule.own-store-", features::kOwnStoreLimits},
-      {"store.split.busy-cpu", features::kBusySplits},
-      {"store.split.", features::kStoreOptions},
-      {"store.log.level", features::kStoreOptions},
-      {"store.snapshot.bytes-per-second", features::kStoreOptions},
-      {"store.consistency-check.timeout", features::kMoreStoreOptions},
-      {"store.consistency-check.", features::kStoreOptions},
-      {"store.", features::kMoreStoreOptions}};
+      {"schedule.own-store-", features::kOwnStoreLimits}};
   for (const auto& [prefix, feature] : kAdded) {
     if (option.starts_with(prefix)) return feature.release;
   }

@@ -37,7 +37,7 @@ Scrubber::Scrubber(Parts parts)
   Load();
 }
 
-env::Duration Scrubber::Pause() const { return std::min(kPause, interval_.load()); }
+env::Duration Scrubber::Pause() const { return std::min(kPause, *parts_.interval); }
 
 uint64_t Scrubber::WallMillis() const { return static_cast<uint64_t>(parts_.clock->WallMillis()); }
 
@@ -74,11 +74,11 @@ void Scrubber::Save() {
 bool Scrubber::IsDue() const {
   const uint64_t now_ms = WallMillis();
   return now_ms < progress_.begun_ms ||
-         now_ms - progress_.begun_ms >= static_cast<uint64_t>(env::Millis(interval_.load()));
+         now_ms - progress_.begun_ms >= static_cast<uint64_t>(env::Millis(*parts_.interval));
 }
 
 std::optional<env::Instant> Scrubber::next_deadline() const {
-  if (stopped_ || interval_.load() == env::Duration::zero()) return std::nullopt;
+  if (stopped_ || *parts_.interval == env::Duration::zero()) return std::nullopt;
   return next_;
 }
 
@@ -167,7 +167,7 @@ void Scrubber::Describe(metrics::Samples& samples) const {
                    "Time since the last completed scrub, or since the first start if there is none",
                    static_cast<double>(age_ms) / 1000);
   samples.AddGauge("flotilla_scrub_interval_seconds", "Configured time between scrubs; 0: disabled",
-                   env::Seconds(interval_.load()));
+                   env::Seconds(*parts_.interval));
 }
 
 }  // namespace flotilla::engine

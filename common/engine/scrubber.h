@@ -19,6 +19,7 @@
 #include <string_view>
 #include <vector>
 
+#include "common/base/tunable.h"
 #include "common/engine/rocks_verify.h"
 #include "common/env/clock.h"
 #include "common/env/fail_stop.h"
@@ -43,8 +44,9 @@ class Scrubber final : public env::Stage {
     const env::Clock* clock = nullptr;
     metrics::Registry* metrics = nullptr;
     env::FailStop* fail_stop = nullptr;
-    // From the beginning of one pass to that of the next; 0: never.
-    env::Duration interval{};
+    // From the beginning of one pass to that of the next; 0: never. A change counts from the end of
+    // the current pause.
+    Tunable<env::Duration> interval = env::Duration::zero();
     // Called with the size of each piece that was read; may block to throttle. Null: not throttled.
     std::function<void(uint64_t bytes)> on_read = nullptr;
   };
@@ -55,8 +57,6 @@ class Scrubber final : public env::Stage {
   std::optional<env::Instant> next_deadline() const override;
   bool in_background() const override { return true; }
 
-  // It counts from the end of the current pause.
-  void SetInterval(env::Duration interval) { interval_ = interval; }
   // Aborts the running step and prevents further ones.
   void Stop() { stopped_ = true; }
 
@@ -82,7 +82,6 @@ class Scrubber final : public env::Stage {
   void Describe(metrics::Samples& samples) const;
 
   const Parts parts_;
-  std::atomic<env::Duration> interval_{parts_.interval};
   metrics::Counter& read_bytes_;
   metrics::Counter& passes_;
   metrics::Counter& failures_;

@@ -117,7 +117,6 @@ class Host::Impl {
       }
     }
   }
-  HostConfig& config() { return config_; }
   const Tenant& tenant() const { return *tenant_; }
   env::BatchGates& gates() { return gates_; }
   HostMetrics& metrics() { return metrics_; }
@@ -168,7 +167,7 @@ class Host::Impl {
     }
   }
 
-  HostConfig config_;
+  const HostConfig config_;
   const env::Clock* const clock_;
   Tenant* const tenant_;
   raftlog::LogEngine* const log_engine_;
@@ -198,11 +197,6 @@ Host::Host(const HostConfig& config, HostDependencies dependencies) {
 Host::~Host() = default;
 
 void Host::Stop() { impl_->Stop(); }
-
-void Host::SetLogLimits(uint64_t entries, uint64_t bytes) {
-  impl_->config().max_log_entries = entries;
-  impl_->config().max_log_bytes = bytes;
-}
 
 void Host::AddGroup(GroupSpec spec) {
   const RegionId region_id = spec.region_id;

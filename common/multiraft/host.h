@@ -197,8 +197,6 @@ class Host final : public Replicator {
   // Asks for a truncation now, up to `index` or what the data engine has flushed, whichever is
   // less.
   void TruncateLog(RegionId region_id, Index index);
-  // Replaces max_log_entries and max_log_bytes for the next truncations. Thread-safe.
-  void SetLogLimits(uint64_t entries, uint64_t bytes);
   void ReportSnapshot(RegionId region_id, PeerId to, bool succeeded);
   // Messages to that store were probably lost.
   void ReportUnreachable(StoreId store_id);

@@ -205,7 +205,7 @@ GrpcTransport::GrpcTransport(const GrpcTransportOptions& options, EventLoop* loo
 
 GrpcTransport::~GrpcTransport() { Stop(); }
 
-void GrpcTransport::SetClusterId(ClusterId id) { shared_->options.cluster_id = id; }
+void GrpcTransport::SetClusterId(ClusterId id) { shared_->options.cluster_id.Set(id); }
 
 void GrpcTransport::Send(net::Envelope envelope) {
   CHECK(envelope.to_store != shared_->options.store_id);

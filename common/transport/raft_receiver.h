@@ -29,7 +29,7 @@ class RaftReceiver {
                metrics::Registry* registry, env::WakeGate* gate = nullptr);
 
   // For a server that started before its cluster had an id. Thread-safe.
-  void SetClusterId(ClusterId id) { cluster_id_ = id; }
+  void SetClusterId(ClusterId id) { cluster_id_.Set(id); }
 
   // The receiver must outlive the server.
   StreamAcceptor acceptor();

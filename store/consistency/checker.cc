@@ -136,8 +136,7 @@ struct ConsistencyChecker::Round {
 ConsistencyChecker::ConsistencyChecker(const ConsistencyOptions& options, const Parts& parts,
                                        env::Random random, Publish publish)
     : options_(options),
-      interval_(options.interval),
-      due_interval_(options.interval),
+      due_interval_(*options.interval),
       parts_(parts),
       random_(random),
       publish_(std::move(publish)),
@@ -378,7 +377,7 @@ void ConsistencyChecker::LookAtRounds(env::Instant now) {
 }
 
 void ConsistencyChecker::BeginOwnIfDue(env::Instant now) {
-  const env::Duration interval = interval_.load();
+  const env::Duration interval = *options_.interval;
   if (interval == env::Duration::zero() || own_runs_) return;
   const std::optional<RegionId> region_id = NextDue(now);
   if (!region_id.has_value() || rounds_.size() >= kMaxRounds) return;
@@ -392,7 +391,7 @@ void ConsistencyChecker::BeginOwnIfDue(env::Instant now) {
 }
 
 std::optional<RegionId> ConsistencyChecker::NextDue(env::Instant now) {
-  const env::Duration interval = interval_.load();
+  const env::Duration interval = *options_.interval;
   // Where it is shorter than it was, regions are due by the new one.
   const bool is_changed = std::exchange(due_interval_, interval) != interval;
   if (is_changed) due_.clear();

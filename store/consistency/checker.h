@@ -9,7 +9,6 @@
 #ifndef FLOTILLA_STORE_CONSISTENCY_CHECKER_H_
 #define FLOTILLA_STORE_CONSISTENCY_CHECKER_H_
 
-#include <atomic>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -23,6 +22,7 @@
 #include "absl/status/statusor.h"
 #include "common/base/ids.h"
 #include "common/base/tunable.h"
+#include "common/config/live_store_options.h"
 #include "common/env/clock.h"
 #include "common/env/inbox.h"
 #include "common/env/random.h"
@@ -75,11 +75,11 @@ std::string Describe(const Comparison& comparison);
 
 struct ConsistencyOptions {
   // Each region that is led here is checked about so often; 0: never.
-  env::Duration interval = std::chrono::hours(24);
+  Tunable<env::Duration> interval = config::LiveStoreOptions().consistency_interval;
   // What is read for it in a second, on each store.
-  uint64_t bytes_per_second = 32 << 20;
+  Tunable<uint64_t> bytes_per_second = config::LiveStoreOptions().consistency_bytes_per_second;
   // The replicas' time to answer.
-  Tunable<env::Duration> timeout = std::chrono::minutes(5);
+  Tunable<env::Duration> timeout = config::LiveStoreOptions().consistency_timeout;
   // Delay between the round that found a difference and the one that confirms it.
   env::Duration confirm_after = std::chrono::seconds(5);
 };
@@ -109,9 +109,6 @@ class ConsistencyChecker final : public env::Stage {
   ~ConsistencyChecker() override;
 
   void SetWaker(env::Waker* waker) { inbox_.SetWaker(waker); }
-  // From now on. Thread-safe.
-  void SetInterval(env::Duration interval) { interval_ = interval; }
-  void SetTimeout(env::Duration timeout) { options_.timeout = timeout; }
 
   // Checks a region now. `done` is called by the stage, or at once when it is refused.
   void Check(RegionId region_id, env::Instant deadline, CheckCallback done);
@@ -168,9 +165,8 @@ class ConsistencyChecker final : public env::Stage {
   void BeginOwnIfDue(env::Instant now);
   std::optional<RegionId> NextDue(env::Instant now);
 
-  ConsistencyOptions options_;
-  // Instead of options_.interval; and the one by which due_ was made.
-  std::atomic<env::Duration> interval_;
+  const ConsistencyOptions options_;
+  // The interval by which due_ was made.
   env::Duration due_interval_;
   const Parts parts_;
   env::Random random_;

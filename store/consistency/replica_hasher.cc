@@ -66,7 +66,7 @@ struct ReplicaHasher::Run {
 };
 
 ReplicaHasher::ReplicaHasher(const engine::KvEngine* engine, const Background& background,
-                             uint64_t max_bytes_per_second, Answer answer)
+                             const Tunable<uint64_t>& max_bytes_per_second, Answer answer)
     : PacedStage("replica-hash", background,
                  {kMinBytesPerSecond, max_bytes_per_second, /*record_cost=*/0, kHashedPiece}),
       engine_(engine),

@@ -31,7 +31,7 @@ class ReplicaHasher final : public PacedStage, public HashSink {
 
   // All must outlive the hasher.
   ReplicaHasher(const engine::KvEngine* engine, const Background& background,
-                uint64_t max_bytes_per_second, Answer answer);
+                const Tunable<uint64_t>& max_bytes_per_second, Answer answer);
   ~ReplicaHasher() override;
 
   bool Reserve() override;

@@ -57,12 +57,6 @@ class ConsistencyService {
   void AddStages(env::Scheduler& scheduler);
   void Bind(rpc::MethodBinder& binder);
 
-  // From now on.
-  void Change(env::Duration interval, uint64_t bytes_per_second) {
-    checker_.SetInterval(interval);
-    hasher_.SetMaxRate(bytes_per_second);
-  }
-
   HashSink& hashes() { return hasher_; }
   ConsistencyChecker& checker() { return checker_; }
 

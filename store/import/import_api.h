@@ -54,7 +54,6 @@ class ImportApi final : public env::Stage {
   std::string_view name() const override { return "import"; }
   bool RunOnce() override;
   std::optional<env::Instant> next_deadline() const override;
-  void SetMaxBytes(uint64_t bytes) { spools_.SetMaxBytes(bytes); }
 
  private:
   struct Ingestion;

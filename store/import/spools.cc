@@ -78,14 +78,14 @@ absl::Status Spools::Append(Spool& spool, std::string_view piece) {
   if (spool.state != Spool::State::kWriting) return absl::AbortedError("the upload has expired");
   const uint64_t bytes = kPieceHeaderBytes + piece.size();
   // TiDB would repeat this upload for ever if the error said that the store is busy.
-  if (spool.bytes + bytes > max_bytes_.load()) {
+  if (spool.bytes + bytes > *parts_.max_bytes) {
     return absl::FailedPreconditionError(fmt::format(
         "one upload exceeds {} bytes; raise import.max-bytes above the size of a region",
-        max_bytes_.load()));
+        *parts_.max_bytes));
   }
-  if (bytes_ + bytes > max_bytes_.load()) {
+  if (bytes_ + bytes > *parts_.max_bytes) {
     return absl::ResourceExhaustedError(fmt::format(
-        "the pairs that await ingestion exceed {} bytes (import.max-bytes)", max_bytes_.load()));
+        "the pairs that await ingestion exceed {} bytes (import.max-bytes)", *parts_.max_bytes));
   }
   if (parts_.disk->level() != disk::DiskLevel::kRoomy) {
     return absl::ResourceExhaustedError("the store's disk is full");

@@ -6,7 +6,6 @@
 #ifndef FLOTILLA_STORE_IMPORT_SPOOLS_H_
 #define FLOTILLA_STORE_IMPORT_SPOOLS_H_
 
-#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <functional>
@@ -17,6 +16,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "common/base/tunable.h"
 #include "common/disk/disk_reserve.h"
 #include "common/env/clock.h"
 #include "common/env/file_system.h"
@@ -56,7 +56,7 @@ class Spools {
     const env::Clock* clock = nullptr;
     metrics::Registry* metrics = nullptr;
     std::string dir;
-    uint64_t max_bytes = 0;
+    Tunable<uint64_t> max_bytes = 0;
   };
   // Removes the files of an earlier process.
   explicit Spools(Parts parts);
@@ -73,13 +73,10 @@ class Spools {
   void Remove(Spool& spool);
   // Removes those that have expired, and complete ones that this store cannot ingest any more.
   void Sweep(const std::function<bool(const import_sstpb::SSTMeta&)>& is_useless);
-  // Thread-safe.
-  void SetMaxBytes(uint64_t bytes) { max_bytes_ = bytes; }
   bool empty() const { return spools_.empty(); }
 
  private:
   const Parts parts_;
-  std::atomic<uint64_t> max_bytes_{parts_.max_bytes};
   // By uuid.
   std::map<std::string, std::shared_ptr<Spool>> spools_;
   uint64_t created_ = 0;

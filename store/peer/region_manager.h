@@ -60,11 +60,6 @@ class RegionManager final : public multiraft::Tenant {
   void SetHashReportSink(HashReportSink sink) { on_hash_report_ = std::move(sink); }
   // Call before Start, or never: the store's GC point follows what its replicas have collected.
   void SetSafePoints(SafePoints* safe_points) { safe_points_ = safe_points; }
-  // A leader takes the interval with its next heartbeat on a change, or ReportAll. Thread-safe.
-  void SetTimes(env::Duration heartbeat_interval, env::Duration merge_timeout) {
-    peer_environment_.config.heartbeat_interval = heartbeat_interval;
-    peer_environment_.config.merge_timeout = merge_timeout;
-  }
   // The peers that bootstrap found. `tombstones` are of regions without a peer.
   void Start(const std::vector<PersistedRegion>& regions, std::vector<RegionState> tombstones);
 

@@ -52,7 +52,7 @@ RegionPeer::RegionPeer(PeerIdentity self, RegionViewPtr view,
                     .manager = env_.manager,
                     .index = env_.index,
                     .timeout = &env_.config.merge_timeout}),
-      growth_({.bytes = env_.config.check_after_bytes, .keys = env_.config.check_after_keys}) {
+      growth_({.bytes = *env_.config.check_after_bytes, .keys = *env_.config.check_after_keys}) {
   if (view != nullptr) Publish(view->region);
 }
 
@@ -438,10 +438,7 @@ void RegionPeer::InspectFollowers(env::Instant now) {
 }
 
 void RegionPeer::CheckGrowth() {
-  if (const std::optional<SplitLimits> limits = env_.split_checker->changed_limits()) {
-    growth_.SetLimits(
-        {SplitLimits::StepOf(limits->region_bytes), SplitLimits::StepOf(limits->region_keys)});
-  }
+  growth_.SetLimits({*env_.config.check_after_bytes, *env_.config.check_after_keys});
   if (growth_.ShouldMeasure(*published_)) env_.split_checker->Check(view_);
   if (growth_.IsNews(published_->approximate_bytes.load())) Report();
 }

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "common/base/tunable.h"
+#include "common/config/live_store_options.h"
 #include "common/engine/kv_engine.h"
 #include "common/env/clock.h"
 #include "common/multiraft/peer_delegate.h"
@@ -36,15 +37,15 @@ class SnapshotHub;
 
 struct RegionPeerConfig {
   // A heartbeat to PD at least so often, and on every change at once.
-  Tunable<env::Duration> heartbeat_interval = std::chrono::seconds(60);
+  Tunable<env::Duration> heartbeat_interval = config::LiveStoreOptions().region_heartbeat_interval;
   // A peer without a leader for so long asks whether it is still a member: first the members that
   // it knows, and after the same time again also those that PD returns.
   env::Duration leader_missing_timeout = std::chrono::seconds(10);
   // If a merge into a neighbour has not reached its yield step by then, it is cancelled.
-  Tunable<env::Duration> merge_timeout = std::chrono::seconds(10);
+  Tunable<env::Duration> merge_timeout = config::LiveStoreOptions().merge_timeout;
   // After this much is written, a region is measured, and split if it is too large (GrowthWatch).
-  uint64_t check_after_bytes = 6 << 20;
-  uint64_t check_after_keys = 60'000;
+  Tunable<uint64_t> check_after_bytes = 6 << 20;
+  Tunable<uint64_t> check_after_keys = 60'000;
 };
 
 // What all peers of a store share; outlives them.

@@ -9,6 +9,8 @@
 #include <memory>
 #include <string_view>
 
+#include "common/base/tunable.h"
+#include "common/config/live_store_options.h"
 #include "common/env/clock.h"
 #include "common/sqlite/select_connection.h"
 #include "flotilla/query.pb.h"
@@ -17,7 +19,7 @@
 namespace flotilla::store {
 
 struct QueryLimits {
-  bool is_enabled = true;
+  Tunable<bool> is_enabled = config::LiveStoreOptions().serves_queries;
   // A piece ends with the pair that reaches one of these two.
   uint32_t piece_keys = 16'384;
   uint64_t piece_bytes = 4 * kMiB;

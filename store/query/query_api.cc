@@ -74,7 +74,7 @@ void QueryApi::Bind(rpc::MethodBinder& binder) {
 
 void QueryApi::Map(const query::v1::MapRequest& request, query::v1::MapResponse* response,
                    rpc::Done done) {
-  if (!is_enabled_) {
+  if (!*limits_.is_enabled) {
     return Reply(errors::kQueriesOff.Status("its option query.enabled is false"), response,
                  std::move(done));
   }

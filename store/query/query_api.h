@@ -5,7 +5,6 @@
 #ifndef FLOTILLA_STORE_QUERY_QUERY_API_H_
 #define FLOTILLA_STORE_QUERY_QUERY_API_H_
 
-#include <atomic>
 #include <memory>
 #include <string_view>
 #include <vector>
@@ -25,7 +24,6 @@ class QueryApi {
            metrics::Registry* metrics);
 
   void Bind(rpc::MethodBinder& binder);
-  void SetEnabled(bool is_enabled) { is_enabled_ = is_enabled; }
 
  private:
   class Sink;
@@ -34,7 +32,6 @@ class QueryApi {
   absl::Status RunMap(std::string_view sql, const Piece& piece, query::v1::MapResponse& response);
 
   const QueryLimits limits_;
-  std::atomic<bool> is_enabled_{limits_.is_enabled};
   const env::Clock* const clock_;
   const env::ThreadCpuClock thread_cpu_;
   PieceReader* const pieces_;

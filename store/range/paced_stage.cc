@@ -12,8 +12,7 @@ PacedStage::PacedStage(std::string_view name, const Background& background, cons
     : name_(name),
       clock_(background.clock),
       pace_(pace),
-      max_rate_(pace.max_rate),
-      pacer_(pace.max_rate, AfterShortWork(background.are_clients_well), pace.min_rate),
+      pacer_(*pace.max_rate, AfterShortWork(background.are_clients_well), pace.min_rate),
       records_(background.metrics->AddCounter("flotilla_store_background_records_total",
                                               "Records read by background work",
                                               {{"work", std::string(name)}})) {}
@@ -52,7 +51,7 @@ bool PacedStage::RunOnce() {
   if (!has_job_ || now < pacer_.next()) return false;
   engine::Budget budget = pace_.step;
   const absl::Status status = Step(budget);
-  pacer_.SetMaxRate(max_rate_);
+  pacer_.SetMaxRate(*pace_.max_rate);
   pacer_.OnPassed(budget.bytes() + budget.records() * pace_.record_cost, now);
   records_.Increment(static_cast<double>(budget.records()));
   if (!engine::IsPaused(status)) Finish(status);

@@ -6,7 +6,6 @@
 #ifndef FLOTILLA_STORE_RANGE_PACED_STAGE_H_
 #define FLOTILLA_STORE_RANGE_PACED_STAGE_H_
 
-#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <memory>
@@ -14,6 +13,7 @@
 #include <string_view>
 
 #include "absl/functional/any_invocable.h"
+#include "common/base/tunable.h"
 #include "common/env/clock.h"
 #include "common/env/inbox.h"
 #include "common/env/stage.h"
@@ -36,7 +36,7 @@ class PacedStage : public env::Stage, protected RangeJob {
   // Rates are costs a second. A step costs its bytes, and `record_cost` for each record.
   struct Pace {
     uint64_t min_rate = 0;
-    uint64_t max_rate = 0;  // 0: no limit.
+    Tunable<uint64_t> max_rate = 0;  // 0: no limit, which must not change.
     uint64_t record_cost = 0;
     engine::Budget step;
   };
@@ -44,8 +44,6 @@ class PacedStage : public env::Stage, protected RangeJob {
   void SetWaker(env::Waker* waker);
   // There may be a new job. Thread-safe.
   void Wake() const;
-  // REQUIRES: there was a limit before. Thread-safe.
-  void SetMaxRate(uint64_t rate) { max_rate_ = rate; }
 
   std::string_view name() const final { return name_; }
   bool RunOnce() final;
@@ -74,7 +72,6 @@ class PacedStage : public env::Stage, protected RangeJob {
   const std::string_view name_;
   const env::Clock* const clock_;
   const Pace pace_;
-  std::atomic<uint64_t> max_rate_;
   Pacer pacer_;
   metrics::Counter& records_;
   env::Waker* waker_ = nullptr;

@@ -23,7 +23,7 @@ WriteLimiter::WriteLimiter(const WriteLimits& limits, const env::Clock* clock,
                            metrics::Registry* metrics)
     : limits_(limits),
       clock_(clock),
-      busy_(errors::ServerIsBusy("too many writes are under way", Millis(limits.delay))),
+      busy_(errors::ServerIsBusy("too many writes are under way", Millis(*limits.delay))),
       refused_(metrics->AddCounter("flotilla_store_writes_refused_total",
                                    "Writes refused because too many were in progress")),
       late_(metrics->AddCounter("flotilla_store_writes_late_total",
@@ -88,7 +88,7 @@ void WriteLimiter::LeaveApplied(uint64_t bytes, env::Instant entered) {
 
 void WriteLimiter::Adjust() {
   const env::Duration shortest = shortest_.exchange(env::Duration::max());
-  const bool all_stood = shortest > delay_.load();
+  const bool all_stood = shortest > *limits_.delay;
   const bool was_full = was_full_.exchange(false);
   fastest_.store(shortest, std::memory_order_relaxed);
   fastest_until_.store(clock_->Now() + 2 * kInterval, std::memory_order_relaxed);

@@ -21,7 +21,9 @@
 
 #include "absl/status/status.h"
 #include "common/base/mutex.h"
+#include "common/base/tunable.h"
 #include "common/base/units.h"
+#include "common/config/live_store_options.h"
 #include "common/env/clock.h"
 #include "common/metrics/registry.h"
 
@@ -29,7 +31,7 @@ namespace flotilla::store {
 
 struct WriteLimits {
   // What a write should take at most while there are too many.
-  env::Duration delay = std::chrono::milliseconds(100);
+  Tunable<env::Duration> delay = config::LiveStoreOptions().write_delay;
   // Between these the limit moves.
   uint64_t min_bytes = 1 * kMiB;
   uint64_t max_bytes = 64 * kMiB;
@@ -61,8 +63,6 @@ class WriteLimiter {
   void Leave(uint64_t bytes) { in_flight_.fetch_sub(bytes); }
   void LeaveApplied(uint64_t bytes, env::Instant entered);
 
-  // Replaces WriteLimits::delay.
-  void SetDelay(env::Duration delay) { delay_ = delay; }
   const WriteLimits& limits() const { return limits_; }
   uint64_t in_flight() const { return in_flight_.load(std::memory_order_relaxed); }
   uint64_t limit() const { return limit_.load(std::memory_order_relaxed); }
@@ -76,7 +76,6 @@ class WriteLimiter {
   void Adjust();
 
   const WriteLimits limits_;
-  std::atomic<env::Duration> delay_{limits_.delay};
   const env::Clock* const clock_;
   const absl::Status busy_;
   metrics::Counter& refused_;

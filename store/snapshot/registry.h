@@ -25,6 +25,7 @@
 #include "absl/status/statusor.h"
 #include "common/base/mutex.h"
 #include "common/base/tunable.h"
+#include "common/config/live_store_options.h"
 #include "common/disk/disk_reserve.h"
 #include "common/env/clock.h"
 #include "common/env/file_system.h"
@@ -36,7 +37,7 @@ namespace flotilla::store {
 struct SnapshotRegistryOptions {
   std::string root;
   // All snapshots together, those being made included (by their declared size).
-  Tunable<uint64_t> max_bytes = 64ull << 30;
+  Tunable<uint64_t> max_bytes = config::LiveStoreOptions().max_snapshot_bytes;
   // Snapshots that may be received concurrently.
   size_t max_receiving = 8;
   // Must outlive the registry; null: there is always room.
@@ -112,9 +113,6 @@ class SnapshotRegistry {
   // Deletes the files of what was removed, and of what is idle for too long.
   void CollectGarbage();
 
-  // It holds for the snapshots that begin from now on.
-  void SetMaxBytes(uint64_t bytes) { options_.max_bytes = bytes; }
-
   bool IsDiskNearlyFull() const;
   uint64_t bytes() const;
   env::FileSystem& files() { return *files_; }
@@ -143,7 +141,7 @@ class SnapshotRegistry {
   void DoomLocked(std::map<Key, Entry>::iterator it) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void CountLocked() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
-  SnapshotRegistryOptions options_;
+  const SnapshotRegistryOptions options_;
   env::FileSystem* const files_;
   const env::Clock* const clock_;
   const std::unique_ptr<Metrics> metrics_;

@@ -107,8 +107,8 @@ SnapshotSender::SnapshotSender(const SnapshotSenderOptions& options, env::FileSy
       metrics_(std::make_unique<Metrics>(metrics)),
       inbox_(kMaxWaiting),
       bytes_per_second_(options.bytes_per_second),
-      pacer_(options.bytes_per_second, options.are_clients_well) {
-  CHECK(options.bytes_per_second > 0 || options.are_clients_well == nullptr);
+      pacer_(*options.bytes_per_second, options.are_clients_well) {
+  CHECK(*options.bytes_per_second > 0 || options.are_clients_well == nullptr);
 }
 
 SnapshotSender::~SnapshotSender() = default;
@@ -188,7 +188,7 @@ bool SnapshotSender::Advance(Transfer& transfer) {
     Finish(transfer, bytes.status());
     return false;
   }
-  pacer_.SetMaxRate(bytes_per_second_);
+  pacer_.SetMaxRate(*bytes_per_second_);
   pacer_.OnPassed(*bytes, now);
   metrics_->rate.Set(static_cast<double>(pacer_.RateAt(now)));
   metrics_->bytes.Increment(static_cast<double>(*bytes));

@@ -6,7 +6,6 @@
 #ifndef FLOTILLA_STORE_SNAPSHOT_SENDER_H_
 #define FLOTILLA_STORE_SNAPSHOT_SENDER_H_
 
-#include <atomic>
 #include <cstdint>
 #include <deque>
 #include <memory>
@@ -16,6 +15,7 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "common/base/tunable.h"
 #include "common/env/clock.h"
 #include "common/env/inbox.h"
 #include "common/env/stage.h"
@@ -28,8 +28,8 @@
 namespace flotilla::store {
 
 struct SnapshotSenderOptions {
-  // All snapshots together; 0: no limit.
-  uint64_t bytes_per_second = 0;
+  // All snapshots together. 0: no limit, which must not change.
+  Tunable<uint64_t> bytes_per_second = 0;
   // Sending slows down while this returns false (pacer.h). It needs a limit.
   Pacer::AreClientsWell are_clients_well;
 };
@@ -54,8 +54,6 @@ class SnapshotSender final : public env::Stage {
   ~SnapshotSender() override;
 
   void SetWaker(env::Waker* waker);
-  // Changes the rate limit, which must not be 0. Thread-safe.
-  void SetBytesPerSecond(uint64_t value) { bytes_per_second_ = value; }
 
   // Sends the snapshot and, with it, the message that offers it, to `envelope.to_store`.
   // ResourceExhausted when too many wait.
@@ -91,7 +89,7 @@ class SnapshotSender final : public env::Stage {
   std::vector<Task> taken_;
   std::deque<Task> waiting_;
   std::vector<std::unique_ptr<Transfer>> transfers_;
-  std::atomic<uint64_t> bytes_per_second_;
+  const Tunable<uint64_t> bytes_per_second_;
   Pacer pacer_;
 };
 

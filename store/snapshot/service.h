@@ -82,9 +82,6 @@ class SnapshotService {
     return receiver_.Accept(std::move(control));
   }
 
-  // Changes the rate limit for sending. Thread-safe.
-  void SetBytesPerSecond(uint64_t value) { sender_.SetBytesPerSecond(value); }
-
   SnapshotRegistry& registry() { return *registry_; }
 
  private:

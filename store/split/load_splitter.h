@@ -73,6 +73,7 @@ struct LoadLimits {
   double busy_cpu = 0;
 
   bool IsHot(const RegionLoad& load) const;
+  bool operator==(const LoadLimits&) const = default;
 };
 
 class LoadSplitter {

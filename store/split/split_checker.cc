@@ -101,7 +101,7 @@ absl::Status RegionMeasurer::Measure(engine::Budget& budget) {
   while (true) {
     ASSIGN_OR_RETURN(const bool has_key, NextKey(budget));
     if (!has_key) break;
-    if (piece_.bytes >= limits_.region_bytes || piece_.keys >= limits_.region_keys) {
+    if (piece_.bytes >= *limits_.region_bytes || piece_.keys >= *limits_.region_keys) {
       if (std::string boundary = Boundary(); !boundary.empty()) {
         measure_.split_keys.push_back(std::move(boundary));
         piece_ = {};
@@ -114,13 +114,13 @@ absl::Status RegionMeasurer::Measure(engine::Budget& budget) {
     }
   }
   const bool large = static_cast<double>(measure_.bytes) >
-                         SplitLimits::kSlack * static_cast<double>(limits_.region_bytes) ||
+                         SplitLimits::kSlack * static_cast<double>(*limits_.region_bytes) ||
                      static_cast<double>(measure_.keys) >
-                         SplitLimits::kSlack * static_cast<double>(limits_.region_keys);
+                         SplitLimits::kSlack * static_cast<double>(*limits_.region_keys);
   if (!large) {
     measure_.split_keys.clear();
-  } else if (measure_.split_keys.size() > 1 && piece_.bytes < limits_.region_bytes / 2 &&
-             piece_.keys < limits_.region_keys / 2) {
+  } else if (measure_.split_keys.size() > 1 && piece_.bytes < *limits_.region_bytes / 2 &&
+             piece_.keys < *limits_.region_keys / 2) {
     // The last piece would be a small one: it stays with its neighbour.
     measure_.split_keys.pop_back();
   }
@@ -192,17 +192,6 @@ void SplitChecker::Check(RegionViewPtr view, bool force) {
   Wake();
 }
 
-void SplitChecker::SetLimits(const SplitLimits& limits) {
-  changed_keys_ = limits.region_keys;
-  changed_bytes_ = limits.region_bytes;
-}
-
-std::optional<SplitLimits> SplitChecker::changed_limits() const {
-  const uint64_t bytes = changed_bytes_.load();
-  if (bytes == 0) return std::nullopt;
-  return SplitLimits{bytes, changed_keys_.load()};
-}
-
 void SplitChecker::TakeRequests() {
   std::vector<Request> taken;
   inbox_.TakeAll(taken);
@@ -226,9 +215,7 @@ bool SplitChecker::BeginJob(env::Instant /*now*/) {
     // A region that was split or merged meanwhile is skipped. What came of it is looked at by its
     // own check (RegionPeer::OnApplied).
     absl::StatusOr<RegionSnapshot> snapshot = RegionSnapshot::OfReplica(engine_, running_.view);
-    if (snapshot.ok())
-      measurer_.emplace(*std::move(snapshot), groups_, changed_limits().value_or(limits_),
-                        running_.force);
+    if (snapshot.ok()) measurer_.emplace(*std::move(snapshot), groups_, limits_, running_.force);
   }
   return measurer_.has_value();
 }

@@ -6,7 +6,6 @@
 #define FLOTILLA_STORE_SPLIT_SPLIT_CHECKER_H_
 
 #include <algorithm>
-#include <atomic>
 #include <cstdint>
 #include <deque>
 #include <map>
@@ -15,6 +14,8 @@
 #include <string>
 #include <vector>
 
+#include "common/base/tunable.h"
+#include "common/config/live_store_options.h"
 #include "common/engine/kv_engine.h"
 #include "common/env/inbox.h"
 #include "store/range/paced_stage.h"
@@ -26,8 +27,8 @@ namespace flotilla::store {
 
 struct SplitLimits {
   // A region is cut into pieces of this size, or with so many keys, whichever comes first ...
-  uint64_t region_bytes = 96 << 20;
-  uint64_t region_keys = 960'000;
+  Tunable<uint64_t> region_bytes = config::LiveStoreOptions().split_bytes;
+  Tunable<uint64_t> region_keys = config::LiveStoreOptions().split_keys;
   // ... once it is larger by this factor, so that pieces are not split again at once.
   static constexpr double kSlack = 1.5;
   // A region is measured again after this much was written to it.
@@ -103,9 +104,6 @@ class SplitChecker final : public PacedStage {
 
   // `force`: split in the middle even if the region is small.
   void Check(RegionViewPtr view, bool force = false);
-  // Replaces the limits of the start. Both are thread-safe.
-  void SetLimits(const SplitLimits& limits);
-  std::optional<SplitLimits> changed_limits() const;
 
  private:
   struct Request {
@@ -127,9 +125,6 @@ class SplitChecker final : public PacedStage {
   const KeyGroups* const groups_;
   RegionSplitter* const splitter_;
   const SplitLimits limits_;
-  // 0 until SetLimits.
-  std::atomic<uint64_t> changed_bytes_{0};
-  std::atomic<uint64_t> changed_keys_{0};
   const std::shared_ptr<UnderWay> under_way_;
   env::Inbox<Request> inbox_;
   // A region that grows faster than it is measured waits only once.

@@ -99,7 +99,7 @@ bool SharedWindow::Adjust(env::Instant now, bool has_waiters) {
   mean_ = *mean;
   served_at_ = now;
   const env::Duration idle = std::ranges::min(idle_);
-  const env::Duration delay = (is_uneven_ ? 1 : kEvenDelays) * delay_.load();
+  const env::Duration delay = (is_uneven_ ? 1 : kEvenDelays) * *delay_;
   const env::Duration target = probes_ == 0 ? delay : idle + std::max(delay, idle / 2);
   // A probe is needed only if requests wait, or if their latency exceeds the target.
   if (now >= next_probe_ && (has_waiters || mean_ > target)) {

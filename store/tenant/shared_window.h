@@ -17,6 +17,7 @@
 #include <cstdint>
 #include <optional>
 
+#include "common/base/tunable.h"
 #include "common/env/clock.h"
 #include "store/tenant/accounts.h"
 
@@ -28,11 +29,10 @@ class SharedWindow {
   // Between two calls of Adjust.
   static constexpr env::Duration kRound = std::chrono::milliseconds(10);
 
-  explicit SharedWindow(env::Duration delay) : delay_(delay) {}
+  explicit SharedWindow(const Tunable<env::Duration>& delay) : delay_(delay) {}
 
   // 0: keyspaces get no fair shares.
-  env::Duration delay() const { return delay_.load(std::memory_order_relaxed); }
-  void SetDelay(env::Duration delay) { delay_ = delay; }
+  env::Duration delay() const { return *delay_; }
   int64_t places() const { return places_.load(std::memory_order_relaxed); }
   int64_t PlacesOf(const Tenant& tenant) const;
   bool HasRoom(const Tenant& tenant) const { return tenant.InService() < PlacesOf(tenant); }
@@ -51,7 +51,7 @@ class SharedWindow {
   std::optional<env::Duration> TakeMean();
   void Resize(double places);
 
-  std::atomic<env::Duration> delay_;
+  const Tunable<env::Duration> delay_;
   std::atomic<int64_t> places_{8 * kMinPlaces};
   std::atomic<bool> is_probing_{false};
   // Requests that have entered before it are not counted.

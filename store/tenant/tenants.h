@@ -18,6 +18,8 @@
 #include <utility>
 #include <vector>
 
+#include "common/base/tunable.h"
+#include "common/config/live_store_options.h"
 #include "common/env/stage.h"
 #include "common/env/wake_gate.h"
 #include "common/metrics/registry.h"
@@ -47,7 +49,7 @@ class Tenants final : public env::Stage {
 
   struct Options {
     // See SharedWindow. 0: there are no windows.
-    env::Duration shared_delay = std::chrono::milliseconds(2);
+    Tunable<env::Duration> shared_delay = config::LiveStoreOptions().shared_delay;
     // Waiting requests take at most half of it.
     rpc::InFlightLimits in_flight = {};
   };
@@ -55,7 +57,6 @@ class Tenants final : public env::Stage {
   // Both must outlive it, and so must it all tickets.
   Tenants(const Options& options, const env::Clock* clock, metrics::Registry* metrics);
 
-  void SetSharedDelay(env::Duration delay) { window_.SetDelay(delay); }
   // Set once, after Scheduler::Add. The gates are held while requests proceed.
   void Connect(env::Waker* waker, env::BatchGates* gates);
   // Those that wait, and all that would from now on, proceed with `outcome`.

@@ -48,7 +48,7 @@ class HotRegionTest : public ::testing::Test {
     plan.client = {};
     plan.store = {};
     plan.store.core.snapshot.registry.root = "snapshot";
-    plan.store.core.live.hot_bytes = 4 * kMiB;
+    plan.store.live.hot_bytes = 4 * kMiB;
     pd::ScheduleConfig& schedule = plan.pd.replica.schedule;
     schedule = {};
     schedule.merge.interval = minutes(2);

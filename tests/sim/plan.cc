@@ -167,7 +167,7 @@ void DrawFourthEdition(env::Random random, Profile profile, Plan& plan) {
 // What was merged is not split at once.
 void FitMergesToSplits(Plan& plan) {
   pd::MergeConfig& merge = plan.pd.replica.schedule.merge;
-  merge.max_joined_keys = plan.store.core.split.region_keys * 3 / 4;
+  merge.max_joined_keys = *plan.store.core.split.region_keys * 3 / 4;
   merge.max_keys = merge.max_joined_keys / 2;
 }
 
@@ -373,7 +373,7 @@ std::string Plan::Describe() const {
       "split at {} keys, {} replicas, stores lost after {} ms, heartbeats {} ms and {} ms; flush "
       "at "
       "{} bytes; in flight {}, writes {} bytes, {} pairs at once; leaders balanced: {}\n",
-      store.core.split.region_keys, pd.replica.schedule.replica.max_replicas,
+      *store.core.split.region_keys, pd.replica.schedule.replica.max_replicas,
       ms(pd.replica.schedule.store_down_after), ms(store.core.heartbeat_interval),
       ms(*store.core.peer.heartbeat_interval), store.disk.flush_at_bytes,
       store.core.in_flight.requests, store.core.writes.max_bytes, store.core.kv.max_inline_pairs,

@@ -108,7 +108,8 @@ TEST_P(RestartTest, ALogFollowsANewLimitWithoutARestart) {
     return StatusOn(Leader()).log_truncated.index;
   };
   EXPECT_LT(truncated(), Index(100)) << "the entries are kept for the store that is down";
-  ASSERT_TRUE(Leader().core().live_options().SetOwn({{"raft.max-log-entries", "128"}}).ok());
+  Tunable<uint64_t> limit = cluster_.plan().store.core.host.max_log_entries;
+  limit.Set(128);
   EXPECT_GT(truncated(), Index(250));
 }
 

@@ -31,14 +31,13 @@ TEST(PacedScrubTest, PausesAfterEachPieceAndStopsInAPause) {
     CHECK_OK(engine->Flush());
     env::ManualClock clock;
     metrics::Registry metrics;
-    StoreConfig config;
-    config.live.scrub_bytes_per_second = 64 * kKiB;
-    PacedScrub scrub(config, {engine.get(), &files, &clock, &metrics});
+    LiveOptions live({.scrub_bytes_per_second = 64 * kKiB});
+    PacedScrub scrub(&live, {engine.get(), &files, &clock, &metrics});
     const metrics::Counter& read = metrics.AddCounter(
         "flotilla_scrub_read_bytes_total", "Bytes of tables and blob files read by the scrub");
     clock.Advance(engine::Scrubber::kPause);
     env::ThreadScheduler scheduler(&clock);
-    scheduler.Add(scrub.stage());
+    scrub.AddTo(scheduler);
     scheduler.Start();
     EXPECT_TRUE(Await(std::chrono::minutes(1), [&] { return read.Value() > 0; }));
     scrub.Stop();

@@ -23,6 +23,13 @@ class StoreConfigTest : public ::testing::Test {
     return std::string(status.message());
   }
 
+  StoreCoreOptions BoundOptions() const {
+    LiveOptions live(config_.live);
+    StoreCoreOptions options = CoreOptionsOf(config_);
+    BindLiveOptions(live, options);
+    return options;
+  }
+
   StoreConfig config_;
   config::OptionSet options_{"flotilla-store", "A store."};
 };
@@ -38,6 +45,16 @@ TEST_F(StoreConfigTest, LabelsHaveNoSpacesAround) {
 TEST_F(StoreConfigTest, AnAdvertisedHostHasThePortOfTheStore) {
   EXPECT_EQ(Read("insecure = true\nlisten = '0.0.0.0:20161'\nadvertise = 'node-1'"), "");
   EXPECT_EQ(config_.advertised.address, "node-1:20161");
+}
+
+TEST_F(StoreConfigTest, DerivedSettingsFollowALiveOption) {
+  LiveOptions live(config_.live);
+  StoreCoreOptions options;
+  BindLiveOptions(live, options);
+  live.Apply({{"region-split-size", "400MiB"}});
+  EXPECT_EQ(*options.split.region_bytes, 400 * kMiB);
+  EXPECT_EQ(*options.peer.check_after_bytes, 50 * kMiB);
+  EXPECT_EQ(*options.host.max_log_bytes, 300 * kMiB);
 }
 
 TEST_F(StoreConfigTest, WritesUnderWayFitIntoASmallReserve) {
@@ -58,13 +75,13 @@ TEST_F(StoreConfigTest, ManyWorkersLeaveRoomForOneBusyRegion) {
 
 TEST_F(StoreConfigTest, LogsGrowInSmallSegmentsUnlessTheirSizeIsSet) {
   EXPECT_EQ(Read("[memory]\nbudget = '2GiB'"), "");
-  multiraft::HostConfig host = CoreOptionsOf(config_).host;
+  multiraft::HostConfig host = BoundOptions().host;
   EXPECT_EQ(*host.max_log_bytes, 72 * kMiB);
   EXPECT_EQ(host.max_total_log_bytes, 192 * kMiB);
   EXPECT_EQ(host.max_grown_log_bytes, 2 * kGiB);
   EXPECT_EQ(LogOptionsOf(config_).segments.segment_bytes, 8 * kMiB);
   EXPECT_EQ(Read("[raft]\nmax-log = '2MiB'\nmax-total-log = '6MiB'"), "");
-  host = CoreOptionsOf(config_).host;
+  host = BoundOptions().host;
   EXPECT_EQ(*host.max_log_bytes, 2 * kMiB);
   EXPECT_EQ(host.max_total_log_bytes, 6 * kMiB);
   EXPECT_EQ(host.max_grown_log_bytes, 0);

@@ -76,6 +76,7 @@ struct StoreNode::Running {
   std::unique_ptr<disk::DiskReserve> reserve;
   std::unique_ptr<store::GrpcSnapshotConnector> connector;
   std::optional<WatchedLogEngine> log;
+  std::optional<store::LiveOptions> live;
   std::unique_ptr<store::StoreCore> core;
   std::optional<store::RightsFollower> rights;
 };
@@ -161,6 +162,7 @@ absl::Status StoreNode::Open(Running& running, env::Random random) {
   dependencies.pool = &process.pool;
   dependencies.metrics = &process.metrics;
   dependencies.disk = running.reserve.get();
+  dependencies.live = &running.live.emplace(options_.live);
   dependencies.fail_stop = &process;
   dependencies.users = process.users.has_value() ? &*process.users : nullptr;
   ASSIGN_OR_RETURN(running.core, store::StoreCore::Open(core_options, identity, dependencies,

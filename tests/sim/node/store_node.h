@@ -25,6 +25,8 @@ namespace flotilla::sim {
 
 struct StoreNodeOptions {
   store::StoreCoreOptions core;
+  // Only its limits for hot regions count, because `core` is not bound to it.
+  config::LiveStoreOptions live;
   DiskOptions disk;
   uint64_t reserve_bytes = 1000;
   // Each start draws its numbers of raft and apply workers, up to this; 0: as in `core`.

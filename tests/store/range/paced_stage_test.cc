@@ -16,8 +16,8 @@ namespace {
 // Its jobs read records of 90 bytes until they are told to end.
 class EndlessReader final : public PacedStage {
  public:
-  explicit EndlessReader(const Background& background)
-      : PacedStage("endless", background, {10'000, 100'000, 10, {10, UINT64_MAX}}) {}
+  EndlessReader(const Tunable<uint64_t>& max_rate, const Background& background)
+      : PacedStage("endless", background, {10'000, max_rate, 10, {10, UINT64_MAX}}) {}
 
   int jobs = 1;
   uint64_t records = 0;
@@ -54,10 +54,11 @@ class PacedStageTest : public ::testing::Test {
   metrics::Registry metrics_;
   bool are_clients_well_ = true;
   int questions_ = 0;
-  EndlessReader stage_{{&clock_, &metrics_, [this] {
-                          ++questions_;
-                          return are_clients_well_;
-                        }}};
+  Tunable<uint64_t> max_rate_ = 100'000;
+  EndlessReader stage_{max_rate_, {&clock_, &metrics_, [this] {
+                                     ++questions_;
+                                     return are_clients_well_;
+                                   }}};
 };
 
 TEST_F(PacedStageTest, TheRateFollowsTheClientsBetweenItsBounds) {
@@ -67,7 +68,7 @@ TEST_F(PacedStageTest, TheRateFollowsTheClientsBetweenItsBounds) {
   RunFor(10);
   EXPECT_NEAR(RunFor(10), 1000, 50);
   are_clients_well_ = true;
-  stage_.SetMaxRate(50'000);
+  max_rate_.Set(50'000);
   RunFor(10);
   EXPECT_NEAR(RunFor(10), 5000, 100);
   EXPECT_THAT(metrics_.ToText(),

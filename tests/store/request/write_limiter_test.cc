@@ -77,7 +77,7 @@ class QueueingStore {
   std::vector<env::Duration> delays_;
 };
 
-constexpr WriteLimits kLimits{
+const WriteLimits kLimits{
     .delay = milliseconds(100), .min_bytes = 100'000, .max_bytes = 100'000'000};
 
 TEST(WriteLimiterTest, TenTimesTheLoadIsServedAtFullRateWithBoundedDelay) {
