@@ -1,6 +1,6 @@
 #include "pd/api/barrier_change.h"
 
-#include <utility>
+#include <set>
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
@@ -19,14 +19,34 @@ namespace {
 // Clients set and delete shorter ones for their transactions and backups all the time.
 constexpr int64_t kAuditedBarrierSeconds = 3600;
 
+bool HasUserBarriers(const MetaReader& reader) {
+  return VersionOf(MustRead(reader.Cluster())).Has(features::kUserRoles);
+}
+
+// The id of the barrier that the caller means by `name`.
+std::string BarrierIdOf(const MetaReader& reader, const auth::Caller* caller,
+                        const std::string& name, int64_t now_ms) {
+  if (caller == nullptr || !HasUserBarriers(reader)) return name;
+  const auto owns = [&](const std::string& id) {
+    const auto barrier = MustRead(reader.Barrier(id));
+    return barrier.has_value() && barrier->owner() == caller->name &&
+           !IsBarrierExpired(*barrier, now_ms);
+  };
+  // A user keeps its barriers when it gets or loses a role, and those of release 0.4.0.
+  const std::string id = PrivateBarrierId(name, caller->name);
+  return owns(id) || (caller->sees_only_its_own() && !owns(name)) ? id : name;
+}
+
 }  // namespace
 
 BarrierChange::BarrierChange(const MetaStore* store, const auth::Caller* caller,
-                             const pdpb::RequestHeader* header, std::string id, int64_t now_ms)
+                             const pdpb::RequestHeader* header, const std::string& name,
+                             int64_t now_ms)
     : store_(store),
       caller_(caller),
       header_(header),
-      id_(std::move(id)),
+      id_(BarrierIdOf(store->reader(), caller, name, now_ms)),
+      is_own_name_(id_ != name),
       now_ms_(now_ms),
       before_(MustRead(store->reader().Barrier(id_))) {
   if (before_.has_value() && IsBarrierExpired(*before_, now_ms)) before_.reset();
@@ -43,6 +63,14 @@ absl::Status BarrierChange::Set(uint64_t timestamp, int64_t ttl_seconds,
   const Release version = VersionOf(MustRead(store_->reader().Cluster()));
   if (version.Has(features::kBarrierCallers)) barrier.set_caller(CallerText(*header_));
   if (version.Has(features::kUsers) && caller_ != nullptr) barrier.set_owner(caller_->name);
+  if (before_.has_value() && before_->is_private() && before_->owner() != barrier.owner()) {
+    // An administrator only moves it.
+    barrier.set_owner(before_->owner());
+    *barrier.mutable_keyspaces() = before_->keyspaces();
+  } else {
+    for (const uint32_t id : KeyspacesHeldBy(store_->reader(), caller_)) barrier.add_keyspaces(id);
+  }
+  barrier.set_is_private(is_own_name_ || (before_.has_value() && before_->is_private()));
   // A feed is renewed every second, and the same barrier again is no news.
   const bool was_long =
       before_.has_value() && (id_.starts_with(kFeedBarrierPrefix) ||
@@ -125,8 +153,36 @@ void BarrierChange::Audit(const char* action, const meta::v1::GcBarrier* after,
           .Take();
 }
 
-bool MaySee(const auth::Caller* caller, const meta::v1::GcBarrier& barrier) {
-  return caller == nullptr || !caller->sees_only_its_own() || barrier.owner() == caller->name;
+bool MayHoldKeyspaces(const MetaReader& reader) {
+  return HasUserBarriers(reader) &&
+         MustRead(reader.RightsHead()).key_format() == auth::v1::FORMAT_V2;
+}
+
+std::vector<uint32_t> KeyspacesHeldBy(const MetaReader& reader, const auth::Caller* caller) {
+  if (caller == nullptr || !caller->is_limited() || !MayHoldKeyspaces(reader)) return {};
+  constexpr size_t kKeyspaceBytes = 4;
+  std::set<uint32_t> ids;
+  for (const KeyRange& range : caller->rights->keys(auth::kRead).ranges()) {
+    const std::optional<uint32_t> first = GcKeyspaceOf(range.start);
+    const std::optional<uint32_t> last = GcKeyspaceOf(range.end);
+    if (!first.has_value() || !last.has_value() || range.start[0] != range.end[0]) return {};
+    const uint32_t end = *last + (range.end.size() > kKeyspaceBytes ? 1 : 0);
+    for (uint32_t id = *first; id < end; ++id) {
+      ids.insert(id);
+      if (ids.size() > kMaxHeldKeyspaces) return {};
+    }
+  }
+  return {ids.begin(), ids.end()};
+}
+
+std::string BarrierNameFor(const MetaReader& reader, const auth::Caller* caller,
+                           const meta::v1::GcBarrier& barrier, int64_t now_ms) {
+  const std::string& id = barrier.barrier_id();
+  if (caller == nullptr) return id;
+  if (barrier.owner() == caller->name) return OwnNameOf(barrier);
+  const bool is_hidden =
+      caller->sees_only_its_own() || BarrierIdOf(reader, caller, id, now_ms) != id;
+  return is_hidden ? "" : id;
 }
 
 }  // namespace flotilla::pd

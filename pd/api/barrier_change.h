@@ -1,13 +1,14 @@
 // A caller's change of a GC barrier: whether it may make it, and what the audit log says of it.
 //
-// A barrier holds back the garbage collection of all keyspaces. So a user may change only its own,
-// and only for a limited time. Two names do more than hold back, and are for administrators.
+// A user's barriers have names of their own, and hold back only the keyspaces that it may read, for
+// a limited time. Two names do more than hold back, and are for administrators.
 #ifndef FLOTILLA_PD_API_BARRIER_CHANGE_H_
 #define FLOTILLA_PD_API_BARRIER_CHANGE_H_
 
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "common/auth/caller.h"
@@ -22,7 +23,7 @@ class BarrierChange {
  public:
   // All must outlive it. `caller` may be null; `header` is the request's.
   BarrierChange(const MetaStore* store, const auth::Caller* caller,
-                const pdpb::RequestHeader* header, std::string id, int64_t now_ms);
+                const pdpb::RequestHeader* header, const std::string& name, int64_t now_ms);
 
   // These fill in `command`, or return PermissionDenied.
   absl::Status Set(uint64_t timestamp, int64_t ttl_seconds, meta::v1::Command& command) const;
@@ -43,14 +44,22 @@ class BarrierChange {
   const auth::Caller* const caller_;
   const pdpb::RequestHeader* const header_;
   const std::string id_;
+  // `id_` is the name with that of the caller.
+  const bool is_own_name_;
   const int64_t now_ms_;
   // Nothing: there is none, or it has expired.
   std::optional<meta::v1::GcBarrier> before_;
 };
 
-// The name of a barrier tells what its owner runs, so a user sees only its own. `caller` may be
-// null.
-bool MaySee(const auth::Caller* caller, const meta::v1::GcBarrier& barrier);
+// Whether the cluster has users and keyspaces, and its version allows to hold back single ones.
+bool MayHoldKeyspaces(const MetaReader& reader);
+// The keyspaces that the caller's barriers hold back; none: all keys. `caller` may be null.
+std::vector<uint32_t> KeyspacesHeldBy(const MetaReader& reader, const auth::Caller* caller);
+
+// The name by which the caller, which may be null, knows a barrier. Empty if it is hidden: a name
+// tells what its owner runs, so a user sees only its own.
+std::string BarrierNameFor(const MetaReader& reader, const auth::Caller* caller,
+                           const meta::v1::GcBarrier& barrier, int64_t now_ms);
 
 }  // namespace flotilla::pd
 

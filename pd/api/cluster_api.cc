@@ -9,7 +9,9 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "common/base/bytes.h"
+#include "pd/api/barrier_change.h"
 #include "pd/api/store_options.h"
+#include "pd/gc/gc_rules.h"
 #include "pd/leader/gc_status.h"
 
 namespace flotilla::pd {
@@ -311,8 +313,9 @@ void StoreRegistryApi::Sync(const registry::v1::SyncRequest& request,
   if (state->version.load().Has(features::kGc)) {
     state->gc.OnReport(StoreId(request.store_id()), request.gc());
     const meta::v1::GcState points = MustRead(store_->reader().Gc());
-    state->gc_readers.OnReport(StoreId(request.store_id()), request.gc(), points.txn_safe_point());
+    state->gc_readers.OnReport(StoreId(request.store_id()), request.gc(), TxnPointOf(points));
     gc::v1::Orders& orders = *response->mutable_gc() = state->gc.OrdersFor(points);
+    orders.set_wants_keyspaces(MayHoldKeyspaces(store_->reader()));
     orders.set_now(TimestampAgo(*state, env::Duration(0)));
     orders.set_lock_grace_ms(
         static_cast<uint64_t>(env::Millis(state->directives.Get()->config.gc.lock_grace)));

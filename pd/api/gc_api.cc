@@ -65,13 +65,16 @@ void DescribeLowestService(const MetaStore& store, const auth::Caller* caller, i
   const meta::v1::GcState state = MustRead(reader.Gc());
   response->set_service_id(kGcWorker);
   response->set_ttl(std::numeric_limits<int64_t>::max());
-  response->set_min_safe_point(state.txn_safe_point());
-  const std::vector<meta::v1::GcBarrier> barriers = AllBarriers(reader);
-  const meta::v1::GcBarrier* lowest = LowestBarrier(barriers, now_ms);
-  if (lowest != nullptr && lowest->barrier_ts() <= state.txn_safe_point() &&
-      MaySee(caller, *lowest)) {
-    response->set_service_id(lowest->barrier_id());
-    response->set_ttl(BarrierTtlSeconds(*lowest, now_ms));
+  const uint64_t point = TxnPointIn(state, KeyspacesHeldBy(reader, caller));
+  response->set_min_safe_point(point);
+  for (const meta::v1::GcBarrier& barrier : AllBarriers(reader)) {
+    if (IsBarrierExpired(barrier, now_ms) || barrier.barrier_ts() > point) continue;
+    if (barrier.barrier_ts() < point && !barrier.keyspaces().empty()) continue;
+    const std::string name = BarrierNameFor(reader, caller, barrier, now_ms);
+    if (name.empty()) continue;
+    response->set_service_id(name);
+    response->set_ttl(BarrierTtlSeconds(barrier, now_ms));
+    return;
   }
 }
 
@@ -83,18 +86,37 @@ bool EndsRoundOfTidb(const MetaReader& reader, uint64_t target) {
   return announced.has_value() && announced->value() == absl::StrCat(target);
 }
 
-// Leaves a user the safe points and its own barriers: the rest has keys and addresses of others.
-void HideOthers(const MetaStore& store, const auth::Caller& user,
+// Leaves a user the safe points of its keyspaces: the rest has keys and addresses of others.
+void HideOthers(const MetaReader& reader, const auth::Caller& user,
                 gc::v1::GetStatusResponse& status) {
   status.clear_unresolved();
   status.clear_reader();
   status.clear_application();
-  for (int i = status.barriers_size() - 1; i >= 0; --i) {
-    const std::string& id = status.barriers(i).barrier_id();
-    const auto stored = MustRead(store.reader().Barrier(id));
-    if (stored.has_value() && MaySee(&user, *stored)) continue;
-    status.mutable_barrier_callers()->erase(id);
-    status.mutable_barriers()->DeleteSubrange(i, 1);
+  const meta::v1::GcState state = MustRead(reader.Gc());
+  const std::vector<uint32_t> keyspaces = KeyspacesHeldBy(reader, &user);
+  status.set_txn_safe_point(TxnPointIn(state, keyspaces));
+  status.set_gc_safe_point(std::min(state.gc_safe_point(), status.txn_safe_point()));
+  status.clear_holds();
+  for (const gc::v1::Hold& hold : state.holds()) {
+    if (std::ranges::binary_search(keyspaces, hold.keyspace_id())) *status.add_holds() = hold;
+  }
+}
+
+// Leaves the barriers that the caller may see, under the names by which it knows them.
+void NameBarriers(const MetaReader& reader, const auth::Caller& caller, int64_t now_ms,
+                  gc::v1::GetStatusResponse& status) {
+  const gc::v1::GetStatusResponse all = status;
+  status.clear_barriers();
+  status.clear_barrier_callers();
+  for (pdpb::GCBarrierInfo info : all.barriers()) {
+    // Those of TiDB's servers are not stored as barriers.
+    auto stored = MustRead(reader.Barrier(info.barrier_id())).value_or(meta::v1::GcBarrier());
+    stored.set_barrier_id(info.barrier_id());
+    const std::string name = BarrierNameFor(reader, &caller, stored, now_ms);
+    if (name.empty()) continue;
+    if (!stored.caller().empty()) (*status.mutable_barrier_callers())[name] = stored.caller();
+    info.set_barrier_id(name);
+    *status.add_barriers() = std::move(info);
   }
 }
 
@@ -112,7 +134,7 @@ absl::Status CheckRun(const LeaderState& state, const gc::v1::RunRequest& reques
 
 struct RunPlan {
   env::Duration retention{0};
-  uint64_t target = 0;
+  GcPoint target;
   // What keeps the target older than the operator may expect, in words.
   std::string blocker;
 };
@@ -140,7 +162,7 @@ RunPlan PlanRun(const LeaderState& state, const meta::v1::GcState& points,
     return plan;
   }
   const GcTarget target = FindGcTarget(state, config, plan.retention);
-  plan.target = target.timestamp;
+  plan.target = target.point;
   if (target.reader.has_value()) {
     plan.blocker =
         absl::StrCat("a reader of timestamp ", target.reader->timestamp(), " on store ",
@@ -175,13 +197,18 @@ void GcApi::GetGCState(const pdpb::GetGCStateRequest& request, pdpb::GetGCStateR
   pdpb::GCState* answer = response->mutable_gc_state();
   *answer->mutable_keyspace_scope() = request.keyspace_scope();
   answer->set_is_keyspace_level_gc(false);
-  answer->set_txn_safe_point(gc.txn_safe_point());
-  answer->set_gc_safe_point(gc.gc_safe_point());
+  answer->set_txn_safe_point(request.has_keyspace_scope()
+                                 ? TxnPointOf(gc).Of(request.keyspace_scope().keyspace_id())
+                                 : TxnPointIn(gc, KeyspacesHeldBy(reader, call.caller.get())));
+  answer->set_gc_safe_point(std::min(gc.gc_safe_point(), answer->txn_safe_point()));
   if (!request.exclude_gc_barriers()) {
     const int64_t now_ms = clock_->WallMillis();
     for (const meta::v1::GcBarrier& barrier : MustRead(reader.Barriers())) {
-      if (!IsBarrierExpired(barrier, now_ms) && MaySee(call.caller.get(), barrier))
-        DescribeBarrier(barrier, now_ms, answer->add_gc_barriers());
+      const std::string name = BarrierNameFor(reader, call.caller.get(), barrier, now_ms);
+      if (IsBarrierExpired(barrier, now_ms) || name.empty()) continue;
+      pdpb::GCBarrierInfo* const info = answer->add_gc_barriers();
+      DescribeBarrier(barrier, now_ms, info);
+      info->set_barrier_id(name);
     }
   }
   // There are no barriers beyond those of the one shared pair of safe points.
@@ -251,8 +278,10 @@ void GcApi::SetGCBarrier(const pdpb::SetGCBarrierRequest& request,
                              now_ms)
             .Set(request.barrier_ts(), request.ttl_seconds(), command);
       },
-      [](const meta::v1::Result& result, int64_t now_ms, pdpb::SetGCBarrierResponse* response) {
+      [name = request.barrier_id()](const meta::v1::Result& result, int64_t now_ms,
+                                    pdpb::SetGCBarrierResponse* response) {
         DescribeBarrier(result.barrier(), now_ms, response->mutable_new_barrier_info());
+        response->mutable_new_barrier_info()->set_barrier_id(name);
       });
 }
 
@@ -266,9 +295,11 @@ void GcApi::DeleteGCBarrier(const pdpb::DeleteGCBarrierRequest& request,
                              now_ms)
             .Delete(command);
       },
-      [](const meta::v1::Result& result, int64_t now_ms, pdpb::DeleteGCBarrierResponse* response) {
+      [name = request.barrier_id()](const meta::v1::Result& result, int64_t now_ms,
+                                    pdpb::DeleteGCBarrierResponse* response) {
         if (!result.has_barrier()) return;
         DescribeBarrier(result.barrier(), now_ms, response->mutable_deleted_barrier_info());
+        response->mutable_deleted_barrier_info()->set_barrier_id(name);
       });
 }
 
@@ -340,8 +371,10 @@ void GcApi::GetStatus(const gc::v1::GetStatusRequest& request, gc::v1::GetStatus
   const auto state = guard_->Enter(request.header(), response->mutable_header(), done);
   if (state == nullptr) return;
   DescribeGc(*state, store_->reader(), *clock_, *response);
-  if (call.caller != nullptr && call.caller->sees_only_its_own())
-    HideOthers(*store_, *call.caller, *response);
+  if (call.caller != nullptr) {
+    NameBarriers(store_->reader(), *call.caller, clock_->WallMillis(), *response);
+    if (call.caller->sees_only_its_own()) HideOthers(store_->reader(), *call.caller, *response);
+  }
   std::move(done)(absl::OkStatus());
 }
 
@@ -363,13 +396,18 @@ void GcApi::Run(const gc::v1::RunRequest& request, gc::v1::RunResponse* response
     if (result.ok() && !result->safe_point().blocker().empty()) {
       response->set_blocker(result->safe_point().blocker());
     }
-    response->set_txn_safe_point(MustRead(store_->reader().Gc()).txn_safe_point());
+    const meta::v1::GcState reached = MustRead(store_->reader().Gc());
+    if (response->blocker().empty() && !reached.holds().empty()) {
+      response->set_blocker("barriers or readers in the keyspaces that `flotilla gc status` lists");
+    }
+    response->set_txn_safe_point(reached.txn_safe_point());
     state->gc.Request(response->txn_safe_point());
     std::move(done)(absl::OkStatus());
   };
-  if (plan.target <= points.txn_safe_point()) return answer(meta::v1::Result());
+  if (plan.target.highest() <= points.txn_safe_point()) return answer(meta::v1::Result());
   meta::v1::Command command;
-  command.mutable_advance_txn_safe_point()->set_target(plan.target);
+  command.mutable_advance_txn_safe_point()->set_target(plan.target.highest());
+  plan.target.Save(command.mutable_advance_txn_safe_point()->mutable_readers());
   *command.mutable_audit() =
       AuditNote(request.header(), "run", "garbage collection")
           .Add("retention", "", absl::StrCat(env::Millis(plan.retention) / 1000, " s"))

@@ -7,10 +7,12 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <vector>
 
 #include "absl/container/btree_map.h"
+#include "common/base/gc_point.h"
 #include "common/base/ids.h"
 #include "common/base/mutex.h"
 #include "common/env/clock.h"
@@ -23,15 +25,17 @@ class GcReaders {
   // `clock` must outlive it.
   explicit GcReaders(const env::Clock* clock) : clock_(clock), begun_(clock->Now()) {}
 
-  void OnReport(StoreId store, const gc::v1::Report& report, uint64_t txn_safe_point);
+  void OnReport(StoreId store, const gc::v1::Report& report, const GcPoint& txn_safe_point);
 
   // The age of the oldest report: reads since then may be unknown. None: one of `stores` has not
   // reported to this leader yet. Stores that have been silent for long do not count.
   std::optional<env::Duration> Delay(const std::vector<StoreId>& stores) const;
-  // The one with the oldest timestamp of those that have read within `idle`.
-  std::optional<gc::v1::Reader> Oldest(env::Duration idle) const;
+  // Of those that have read within `idle`, the one with the oldest timestamp in each keyspace. The
+  // one without a keyspace holds back all keys.
+  std::map<std::optional<uint32_t>, gc::v1::Reader> Oldest(env::Duration idle) const;
 
  private:
+  // For each keyspace.
   static constexpr size_t kMaxPerStore = 128;
 
   struct Entry {
@@ -40,7 +44,7 @@ class GcReaders {
   };
   struct Store {
     env::Instant reported_at;
-    std::vector<Entry> entries;
+    std::map<std::optional<uint32_t>, std::vector<Entry>> keyspaces;
   };
 
   const env::Clock* const clock_;

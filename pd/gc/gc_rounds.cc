@@ -13,10 +13,11 @@ bool Reaches(const std::string& end, const std::string& key) { return end.empty(
 
 }  // namespace
 
-void GcRounds::MaybeOpen(uint64_t txn_safe_point, env::Duration notice) {
+void GcRounds::MaybeOpen(const GcPoint& txn_safe_point, env::Duration notice) {
   MutexLock lock(mutex_);
   ResolveNoticed();
-  if (point_ != 0 || txn_safe_point <= (ended_.empty() ? resolved_ : ended_.back().point)) return;
+  const GcPoint& last = ended_.empty() ? resolved_ : ended_.back().point;
+  if (point_ != 0 || txn_safe_point.highest() <= last.highest()) return;
   point_ = txn_safe_point;
   opened_at_ = clock_->Now();
   noticed_at_ = opened_at_ + notice;
@@ -39,11 +40,11 @@ void GcRounds::OnReport(StoreId store, const gc::v1::Report& report) {
                             report.collected_point() >= ordered_;
   progress = {now, report.collected_point(), report.regions_waiting(),
               has_finished ? now : progress.finished_at};
-  if (point_ == 0 || report.round_point() < point_) return;
+  if (point_ == 0 || report.round_point() < point_.highest()) return;
   for (const gc::v1::Range& range : report.resolved()) Cover({range.start_key(), range.end_key()});
   const auto first = covered_.find("");
   if (first == covered_.end() || !first->second.empty()) return;
-  ended_.push_back({std::exchange(point_, 0), noticed_at_});
+  ended_.push_back({std::exchange(point_, {}), noticed_at_});
   covered_.clear();
   ResolveNoticed();
 }
@@ -65,9 +66,11 @@ gc::v1::Orders GcRounds::OrdersFor(const meta::v1::GcState& state) {
   MutexLock lock(mutex_);
   gc::v1::Orders orders;
   orders.set_txn_safe_point(state.txn_safe_point());
-  ordered_ = std::min(state.gc_safe_point(), resolved_);
+  ordered_ = std::min(state.gc_safe_point(), resolved_.highest());
   orders.set_collect_point(ordered_);
-  orders.set_round_point(point_);
+  *orders.mutable_txn_holds() = state.holds();
+  resolved_.Save(orders.mutable_collect_holds());
+  orders.set_round_point(point_.highest());
   if (const auto first = covered_.find(""); first != covered_.end()) {
     orders.set_round_key(first->second);
   }
@@ -86,7 +89,7 @@ uint64_t GcRounds::requested() const {
 
 uint64_t GcRounds::resolved() const {
   MutexLock lock(mutex_);
-  return resolved_;
+  return resolved_.highest();
 }
 
 void GcRounds::Describe(const meta::v1::GcState& state, gc::v1::GetStatusResponse& status) const {
@@ -94,10 +97,11 @@ void GcRounds::Describe(const meta::v1::GcState& state, gc::v1::GetStatusRespons
   status.set_lag_ms(static_cast<uint64_t>(lag_ms()));
   status.set_cause(cause());
   status.set_txn_safe_point(state.txn_safe_point());
+  *status.mutable_holds() = state.holds();
   status.set_gc_safe_point(state.gc_safe_point());
   MutexLock lock(mutex_);
-  status.set_collect_point(std::min(state.gc_safe_point(), resolved_));
-  status.set_round_point(point_);
+  status.set_collect_point(std::min(state.gc_safe_point(), resolved_.highest()));
+  status.set_round_point(point_.highest());
   status.set_requested_point(requested_);
   const env::Instant now = clock_->Now();
   const auto millis = [](env::Duration time) {

@@ -6,6 +6,9 @@
 // is left may need the commit record of its primary key. A round keeps its point until it ends, so
 // it ends even if the safe point keeps moving. A new leader begins with a round of its own.
 //
+// A round also waits for the locks in keyspaces that are held back, because their primary keys may
+// lie in other keyspaces. Its point keeps the holds with which it was opened.
+//
 // A point also counts as resolved only once clients have had notice of it. client-go reads the
 // transaction safe point every 10 s, and reports ErrGCTooEarly only for what it has read.
 //
@@ -20,6 +23,7 @@
 #include <string>
 
 #include "absl/container/btree_map.h"
+#include "common/base/gc_point.h"
 #include "common/base/ids.h"
 #include "common/base/key_range.h"
 #include "common/base/mutex.h"
@@ -40,7 +44,7 @@ class GcRounds {
 
   // Opens a round, unless one is open or the point has had one. The point is resolved no earlier
   // than `notice` from now, by a later call or report.
-  void MaybeOpen(uint64_t txn_safe_point, env::Duration notice = {});
+  void MaybeOpen(const GcPoint& txn_safe_point, env::Duration notice = {});
   void OnReport(StoreId store, const gc::v1::Report& report);
   gc::v1::Orders OrdersFor(const meta::v1::GcState& state);
   // An operator wants the GC safe point to reach `txn_safe_point`.
@@ -71,7 +75,7 @@ class GcRounds {
     env::Instant finished_at;
   };
   struct Ended {
-    uint64_t point = 0;
+    GcPoint point;
     env::Instant noticed_at;
   };
 
@@ -86,9 +90,9 @@ class GcRounds {
 
   mutable Mutex mutex_;
   uint64_t requested_ ABSL_GUARDED_BY(mutex_) = 0;
-  uint64_t resolved_ ABSL_GUARDED_BY(mutex_) = 0;
+  GcPoint resolved_ ABSL_GUARDED_BY(mutex_);
   // The safe point of the open round; 0: no round is open.
-  uint64_t point_ ABSL_GUARDED_BY(mutex_) = 0;
+  GcPoint point_ ABSL_GUARDED_BY(mutex_);
   env::Instant opened_at_ ABSL_GUARDED_BY(mutex_);
   env::Instant noticed_at_ ABSL_GUARDED_BY(mutex_);
   // Rounds whose notice is not over: at most one for each tick of the longest notice.

@@ -14,6 +14,27 @@ namespace {
 
 constexpr int64_t kNever = std::numeric_limits<int64_t>::max();
 
+// Raises the point to `wanted`, apart from the keyspaces that it or the barriers hold back.
+void RaiseTxnPoint(meta::v1::GcState& state, const std::vector<meta::v1::GcBarrier>& barriers,
+                   GcPoint wanted, int64_t now_ms) {
+  for (const meta::v1::GcBarrier& barrier : barriers) {
+    if (IsBarrierExpired(barrier, now_ms)) continue;
+    for (const uint32_t keyspace : barrier.keyspaces()) wanted.Hold(keyspace, barrier.barrier_ts());
+  }
+  wanted.Raise(TxnPointOf(state));
+  wanted.Save(state.mutable_holds());
+  if (wanted.held().size() > kMaxHeldKeyspaces) {
+    std::vector<uint64_t> points;
+    points.reserve(wanted.held().size());
+    for (const auto& [keyspace, timestamp] : wanted.held()) points.push_back(timestamp);
+    std::ranges::sort(points);
+    // This is not below the former point, which had no more than the limit below it.
+    wanted = GcPoint(points[kMaxHeldKeyspaces], state.holds());
+    wanted.Save(state.mutable_holds());
+  }
+  state.set_txn_safe_point(wanted.highest());
+}
+
 }  // namespace
 
 absl::Status CheckNotAhead(uint64_t timestamp, int64_t newest_ms) {
@@ -36,6 +57,22 @@ absl::Status CheckSharesSafePoints(const google::protobuf::Map<std::string, std:
   return absl::OkStatus();
 }
 
+uint64_t TxnPointIn(const meta::v1::GcState& state, std::span<const uint32_t> keyspaces) {
+  const GcPoint point = TxnPointOf(state);
+  uint64_t highest = keyspaces.empty() ? point.highest() : 0;
+  for (const uint32_t keyspace : keyspaces) highest = std::max(highest, point.Of(keyspace));
+  return highest;
+}
+
+std::string PrivateBarrierId(const std::string& name, const std::string& owner) {
+  return absl::StrCat(name, "~", owner);
+}
+
+std::string OwnNameOf(const meta::v1::GcBarrier& barrier) {
+  const std::string& id = barrier.barrier_id();
+  return barrier.is_private() ? id.substr(0, id.size() - barrier.owner().size() - 1) : id;
+}
+
 bool IsBarrierExpired(const meta::v1::GcBarrier& barrier, int64_t now_ms) {
   return barrier.expires_at_ms() != 0 && barrier.expires_at_ms() <= now_ms;
 }
@@ -44,33 +81,37 @@ const meta::v1::GcBarrier* LowestBarrier(const std::vector<meta::v1::GcBarrier>&
                                          int64_t now_ms) {
   const meta::v1::GcBarrier* lowest = nullptr;
   for (const meta::v1::GcBarrier& barrier : barriers) {
-    if (IsBarrierExpired(barrier, now_ms)) continue;
+    if (IsBarrierExpired(barrier, now_ms) || !barrier.keyspaces().empty()) continue;
     if (lowest == nullptr || barrier.barrier_ts() < lowest->barrier_ts()) lowest = &barrier;
   }
   return lowest;
 }
 
 absl::StatusOr<meta::v1::SafePointResult> AdvanceTxnSafePoint(
-    meta::v1::GcState& state, const std::vector<meta::v1::GcBarrier>& barriers, uint64_t target,
-    int64_t now_ms) {
+    meta::v1::GcState& state, const std::vector<meta::v1::GcBarrier>& barriers,
+    const GcPoint& target, int64_t now_ms) {
   const uint64_t old_value = state.txn_safe_point();
-  if (target < old_value) {
-    return absl::FailedPreconditionError(
-        absl::StrCat("transaction safe point cannot go back from ", old_value, " to ", target));
+  if (target.highest() < old_value) {
+    return absl::FailedPreconditionError(absl::StrCat("transaction safe point cannot go back from ",
+                                                      old_value, " to ", target.highest()));
   }
   meta::v1::SafePointResult result;
   result.set_old_value(old_value);
-  uint64_t new_value = target;
+  uint64_t new_value = target.highest();
   const meta::v1::GcBarrier* lowest = LowestBarrier(barriers, now_ms);
-  if (lowest != nullptr && lowest->barrier_ts() < target) {
+  if (lowest != nullptr && lowest->barrier_ts() < new_value) {
     // A barrier is never set below the point, but what was set before stays where it is.
     new_value = std::max(old_value, lowest->barrier_ts());
     result.set_blocker(absl::StrCat("GC barrier \"", lowest->barrier_id(), "\" at ",
                                     lowest->barrier_ts(),
                                     lowest->caller().empty() ? "" : ", set by ", lowest->caller()));
   }
-  state.set_txn_safe_point(new_value);
-  result.set_new_value(new_value);
+  if (new_value > old_value) {
+    GcPoint wanted(new_value);
+    for (const auto& [keyspace, timestamp] : target.held()) wanted.Hold(keyspace, timestamp);
+    RaiseTxnPoint(state, barriers, std::move(wanted), now_ms);
+  }
+  result.set_new_value(state.txn_safe_point());
   return result;
 }
 
@@ -109,16 +150,22 @@ meta::v1::SafePointResult AdvanceBothSafePoints(meta::v1::GcState& state,
   return result;
 }
 
-absl::Status CheckBarrier(const meta::v1::GcState& state, const meta::v1::GcBarrier& barrier) {
-  if (barrier.barrier_id().empty() || barrier.barrier_id().size() > kMaxGcBarrierIdBytes) {
-    return absl::InvalidArgumentError(absl::StrCat("GC barrier id of ", barrier.barrier_id().size(),
-                                                   " bytes, should be 1 to ",
-                                                   kMaxGcBarrierIdBytes));
+absl::Status CheckBarrier(const meta::v1::GcState& state, const meta::v1::GcBarrier& barrier,
+                          const meta::v1::GcBarrier* before) {
+  const std::string name = OwnNameOf(barrier);
+  if (name.empty() || name.size() > kMaxGcBarrierIdBytes) {
+    return absl::InvalidArgumentError(absl::StrCat(
+        "GC barrier id of ", name.size(), " bytes, should be 1 to ", kMaxGcBarrierIdBytes));
   }
-  if (barrier.barrier_ts() < state.txn_safe_point()) {
+  // A feed that is behind must be able to advance after its user was granted another keyspace.
+  const bool advances = before != nullptr && before->barrier_ts() <= barrier.barrier_ts() &&
+                        (barrier.is_private() || !barrier.keyspaces().empty());
+  const std::vector<uint32_t> keyspaces(barrier.keyspaces().begin(), barrier.keyspaces().end());
+  const uint64_t point = TxnPointIn(state, keyspaces);
+  if (barrier.barrier_ts() < point && !advances) {
     return absl::FailedPreconditionError(
-        absl::StrCat("GC barrier \"", barrier.barrier_id(), "\" at ", barrier.barrier_ts(),
-                     " is below the transaction safe point ", state.txn_safe_point()));
+        absl::StrCat("GC barrier \"", name, "\" at ", barrier.barrier_ts(),
+                     " is below the transaction safe point ", point));
   }
   return absl::OkStatus();
 }

@@ -3,9 +3,12 @@
 #include <algorithm>
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "common/base/log.h"
+#include "pd/gc/gc_rules.h"
 #include "pd/leader/gc_status.h"
+#include "pd/meta/meta_commands.h"
 
 namespace flotilla::pd {
 namespace {
@@ -104,7 +107,7 @@ void GcDriver::Tick(const std::shared_ptr<LeaderState>& state) {
   if (is_on && !yields) MaybeAdvance(*state, config, status);
   ReportLag(*state, status, is_on ? LagMillis(*state, status) : 0);
   // Also for the safe points of an application.
-  rounds.MaybeOpen(status.txn_safe_point(), config.notice);
+  rounds.MaybeOpen({status.txn_safe_point(), status.holds()}, config.notice);
   const uint64_t target =
       is_on && !yields ? rounds.resolved() : std::min(rounds.resolved(), rounds.requested());
   if (target <= status.gc_safe_point()) return;
@@ -120,7 +123,8 @@ void GcDriver::MaybeAdvance(const LeaderState& state, const GcConfig& config,
   const std::optional<env::Duration> delay = ReadersDelay(state, config);
   if (!delay.has_value()) return;
   const int64_t step_ms = env::Millis(now - std::exchange(advanced_at_, now));
-  uint64_t target = FindGcTarget(state, config, config.retention + *delay).timestamp;
+  const GcPoint wanted = FindGcTarget(state, config, config.retention + *delay).point;
+  uint64_t target = wanted.highest();
   const uint64_t point = status.txn_safe_point();
   // Timestamps may have jumped in earlier terms, so until this term covers the retention, the safe
   // point moves only a little faster than time.
@@ -128,17 +132,19 @@ void GcDriver::MaybeAdvance(const LeaderState& state, const GcConfig& config,
     const auto max_step_ms = static_cast<uint64_t>(step_ms + step_ms / 10);
     target = std::min(target, point + (max_step_ms << kLogicalBits));
   }
-  if (target <= point || (!status.barriers().empty() && status.barriers(0).barrier_ts() <= point)) {
-    return;
-  }
+  const std::vector<meta::v1::GcBarrier> barriers = AllBarriers(store_->reader());
+  const meta::v1::GcBarrier* const lowest = LowestBarrier(barriers, clock_->WallMillis());
+  if (target <= point || (lowest != nullptr && lowest->barrier_ts() <= point)) return;
   meta::v1::Command command;
   command.mutable_advance_txn_safe_point()->set_target(target);
+  wanted.Save(command.mutable_advance_txn_safe_point()->mutable_readers());
   store_->Propose(state.term, std::move(command), LogGcFailure);
 }
 
 int64_t GcDriver::LagMillis(const LeaderState& state, const GcStatus& status) const {
-  const uint64_t reached =
+  const uint64_t point =
       status.collect_point() == 0 ? status.gc_safe_point() : status.collect_point();
+  const uint64_t reached = GcPoint(point, status.holds()).Lowest();
   const GcStatus::Application& application = status.application();
   const bool yields = Yields(status);
   const auto retention_ms = static_cast<int64_t>(

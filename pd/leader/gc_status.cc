@@ -49,12 +49,23 @@ std::optional<env::Duration> ReadersDelay(const LeaderState& state, const GcConf
 GcTarget FindGcTarget(const LeaderState& state, const GcConfig& config, env::Duration retention) {
   const uint64_t unhindered = TimestampAgo(state, retention);
   if (config.reader_limit == env::Duration(0)) return {unhindered};
-  std::optional<gc::v1::Reader> reader = state.gc_readers.Oldest(retention);
-  if (!reader.has_value() || reader->timestamp() >= unhindered) return {unhindered};
   // A reader beyond the limit may hide younger ones of its store, so the target stays at the limit.
-  const uint64_t held =
-      std::max(reader->timestamp(), TimestampAgo(state, retention + config.reader_limit));
-  return {held, std::move(reader)};
+  const uint64_t limit = TimestampAgo(state, retention + config.reader_limit);
+  GcTarget target{unhindered};
+  // The one without a keyspace comes first.
+  for (const auto& [keyspace, reader] : state.gc_readers.Oldest(retention)) {
+    if (reader.timestamp() >= unhindered) continue;
+    const uint64_t held = std::max(reader.timestamp(), limit);
+    if (keyspace.has_value()) {
+      target.point.Hold(*keyspace, held);
+    } else {
+      target.point = held;
+    }
+    if (!target.reader.has_value() || reader.timestamp() < target.reader->timestamp()) {
+      target.reader = reader;
+    }
+  }
+  return target;
 }
 
 int64_t YieldMillis(const LeaderState& state, const GcConfig& config,
@@ -81,7 +92,7 @@ void DescribeGc(const LeaderState& state, const MetaReader& reader, const env::C
   if (points.tidb_since_ms() != 0) status.set_tidb_servers(CountTidbServers(reader));
   DescribeGcBarriers(reader, clock.WallMillis(), status);
   GcTarget target = FindGcTarget(state, config, config.retention);
-  if (target.reader.has_value() && target.reader->timestamp() >= points.txn_safe_point()) {
+  if (target.reader.has_value() && target.reader->timestamp() >= TxnPointOf(points).Lowest()) {
     *status.mutable_reader() = *std::move(target.reader);
   }
   if (const meta::v1::GcApplication& last = points.application(); last.called_at() != 0) {

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <optional>
 
+#include "common/base/gc_point.h"
 #include "common/env/clock.h"
 #include "flotilla/gc.pb.h"
 #include "pd/leader/leader_state.h"
@@ -23,8 +24,8 @@ int64_t AgeMillis(const LeaderState& state, uint64_t timestamp);
 std::optional<env::Duration> ReadersDelay(const LeaderState& state, const GcConfig& config);
 
 struct GcTarget {
-  uint64_t timestamp = 0;
-  // The reader that keeps `timestamp` older than the retention, if there is one.
+  GcPoint point;
+  // The oldest reader that keeps `point` older than the retention, if there is one.
   std::optional<gc::v1::Reader> reader = std::nullopt;
 };
 // Returns the target of the transaction safe point, without regard to barriers.

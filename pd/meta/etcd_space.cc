@@ -12,6 +12,7 @@
 #include "common/base/bytes.h"
 #include "common/base/key_text.h"
 #include "common/base/status_macros.h"
+#include "pd/gc/gc_rules.h"
 #include "pd/meta/meta_keys.h"
 
 namespace flotilla::pd {
@@ -67,8 +68,9 @@ std::vector<mvccpb::KeyValue> SeenEtcdPairs(const MetaReader& reader, const KeyR
   std::vector<mvccpb::KeyValue> pairs = StoredEtcdPairs(reader, range);
   for (mvccpb::KeyValue& pair : pairs) ShowRevisions(pair);
   if (!range.Contains(kEtcdSafePointKey)) return pairs;
-  // The safe point's key always holds the current safe point, however it was advanced.
-  const std::string safe_point = absl::StrCat(MustRead(reader.Gc()).txn_safe_point());
+  // The safe point's key always holds the current safe point, however it was advanced. Clients of
+  // all keyspaces refuse their reads by it, so it is the lowest one.
+  const std::string safe_point = absl::StrCat(TxnPointOf(MustRead(reader.Gc())).Lowest());
   for (mvccpb::KeyValue& pair : pairs) {
     if (pair.key() == kEtcdSafePointKey) pair.set_value(safe_point);
   }

@@ -261,9 +261,9 @@ MetaCommands::ResultOr MetaCommands::Do(const meta::v1::UpdateRegions& command) 
 MetaCommands::ResultOr MetaCommands::Do(const meta::v1::AdvanceTxnSafePoint& command) {
   meta::v1::GcState state = MustRead(reader_->Gc());
   meta::v1::Result result;
-  ASSIGN_OR_RETURN(
-      *result.mutable_safe_point(),
-      pd::AdvanceTxnSafePoint(state, AllBarriers(*reader_), command.target(), now_ms_));
+  ASSIGN_OR_RETURN(*result.mutable_safe_point(),
+                   pd::AdvanceTxnSafePoint(state, AllBarriers(*reader_),
+                                           {command.target(), command.readers()}, now_ms_));
   Put(kGcStateKey, state);
   return result;
 }
@@ -284,7 +284,9 @@ MetaCommands::ResultOr MetaCommands::Do(const meta::v1::AdvanceGcSafePoint& comm
 
 MetaCommands::ResultOr MetaCommands::Do(const meta::v1::SetGcBarrier& command) {
   meta::v1::GcBarrier barrier = command.barrier();
-  RETURN_IF_ERROR(CheckBarrier(MustRead(reader_->Gc()), barrier));
+  const auto before = MustRead(reader_->Barrier(barrier.barrier_id()));
+  const bool replaces = before.has_value() && !IsBarrierExpired(*before, now_ms_);
+  RETURN_IF_ERROR(CheckBarrier(MustRead(reader_->Gc()), barrier, replaces ? &*before : nullptr));
   bool known = false;
   size_t standing = 0;
   size_t of_owner = 0;

@@ -75,7 +75,9 @@ absl::Status FeedApi::Prepare(const feed::v1::ReadRequest& request, TxnRead& rea
 void FeedApi::Read(const feed::v1::ReadRequest& request, feed::v1::ReadResponse* response,
                    rpc::Done done) {
   // A feed that is catching up keeps the versions that it still needs, as a snapshot does.
-  if (SnapshotReaders* const readers = parts_.txn->readers()) readers->OnRead(request.after());
+  if (SnapshotReaders* const readers = parts_.txn->readers()) {
+    readers->OnRead(request.after(), request.range().start_key());
+  }
   auto count = [&events = events_, response, done = std::move(done)](absl::Status status) mutable {
     events.Increment(response->events_size());
     std::move(done)(std::move(status));
@@ -84,7 +86,8 @@ void FeedApi::Read(const feed::v1::ReadRequest& request, feed::v1::ReadResponse*
                         const TxnRead& read,
                         RegionSnapshot& snapshot) -> absl::StatusOr<std::unique_ptr<RangeJob>> {
     // The point is raised before versions go, and the snapshot is taken already.
-    if (const txn::Timestamp collected = parts_.safe_points->gc(); request.after() < collected) {
+    const txn::Timestamp collected = parts_.safe_points->GcOf(request.after(), {}, read.ranges);
+    if (request.after() < collected) {
       return errors::kHistoryLost.Status("timestamp ", request.after(),
                                          " is below the GC safe point ", collected);
     }

@@ -28,6 +28,11 @@ std::deque<KeyRange> PartsWithVersions(const KeyCodec& codec, const KeyRange& ra
   return parts;
 }
 
+// REQUIRES: `part` comes from SplitAtHolds.
+txn::Timestamp PointOfPart(const GcPoint& point, const KeyRange& part) {
+  return point.Of(GcKeyspaceOf(part.start));
+}
+
 // As txn::FindGarbage, for either kind of keys. Changes of raw keys are never written again, so it
 // does not matter which keys are latched.
 absl::StatusOr<txn::Garbage> FindAnyGarbage(const engine::KvEngine& engine, const KeyCodec& codec,
@@ -114,19 +119,22 @@ bool GarbageCollector::BeginJob(env::Instant now) {
   if (due_.empty()) return false;
   RegionViewPtr view = std::move(due_.back());
   due_.pop_back();
-  std::deque<KeyRange> ranges = PartsWithVersions(*parts_.codec, view->region.range());
+  std::deque<KeyRange> ranges;
+  for (const KeyRange& range : PartsWithVersions(*parts_.codec, view->region.range())) {
+    for (KeyRange& part : SplitAtHolds(point_, range)) ranges.push_back(std::move(part));
+  }
   sweep_.emplace(Sweep{.view = std::move(view), .ranges = std::move(ranges)});
   return true;
 }
 
 std::optional<env::Instant> GarbageCollector::next_search() const {
-  if (parts_.safe_points->gc() > point_) return clock().Now();
+  if (parts_.safe_points->gc() > point_.highest()) return clock().Now();
   if (point_ == 0) return std::nullopt;
   return next_pass_;
 }
 
 void GarbageCollector::BeginPass(env::Instant now) {
-  const uint64_t point = parts_.safe_points->gc();
+  const GcPoint point = parts_.safe_points->gc_point();
   if (point == 0 || (point == point_ && now < next_pass_)) return;
   point_ = point;
   next_pass_ = now + kPassInterval;
@@ -154,14 +162,14 @@ void GarbageCollector::BeginPass(env::Instant now) {
                    [](const auto& a, const auto& b) { return a.first < b.first; });
   for (auto& [priority, view] : due) due_.push_back(std::move(view));
   metrics_->waiting.Set(static_cast<double>(due_.size()));
-  if (due_.empty()) collected_ = point_;
+  if (due_.empty()) collected_ = point_.highest();
 }
 
 uint64_t GarbageCollector::Priority(const RegionView& view, const Known& known,
                                     env::Instant now) const {
   const uint64_t garbage = known.left + (known.written - known.written_at_sweep);
   if (known.point == 0) return garbage + 1;
-  if (known.point >= point_) return 0;
+  if (known.point >= HighestIn(point_, view.region.range())) return 0;
   const bool is_worth = garbage >= view.peer->approximate_keys.load() / kWorthShare ||
                         view.peer->approximate_bytes.load() <= kCheapRegionBytes ||
                         now - known.swept_at >= kLongestPause;
@@ -181,7 +189,8 @@ absl::Status GarbageCollector::Step(engine::Budget& budget) {
   }
   budget.Spend(kPieceRecords, 0);
   // The two readings share no position: where a search resumes holds for its own safe point only.
-  const txn::Timestamp point = sweep_->is_counting ? txn::kMaxTimestamp - 1 : point_;
+  const txn::Timestamp point =
+      sweep_->is_counting ? txn::kMaxTimestamp - 1 : PointOfPart(point_, sweep_->ranges.front());
   ASSIGN_OR_RETURN(txn::Garbage garbage,
                    FindAnyGarbage(*parts_.engine, *parts_.codec, sweep_->ranges.front(), point,
                                   nullptr, parts_.max_entry_bytes / 2));
@@ -206,8 +215,9 @@ void GarbageCollector::Propose(txn::Garbage candidates) {
                    range = sweep_->ranges.front(), version = sweep_->view->region.version(),
                    point = point_,
                    max_bytes = parts_.max_entry_bytes / 2]() -> absl::StatusOr<std::string> {
-    ASSIGN_OR_RETURN(txn::Garbage garbage,
-                     FindAnyGarbage(*engine, *codec, range, point, &keys, max_bytes));
+    ASSIGN_OR_RETURN(
+        txn::Garbage garbage,
+        FindAnyGarbage(*engine, *codec, range, PointOfPart(point, range), &keys, max_bytes));
     // New records may have ended this search before the first one.
     if (garbage.resume.has_value() &&
         (!outcome->resume.has_value() || *garbage.resume < *outcome->resume)) {
@@ -241,7 +251,7 @@ void GarbageCollector::EndJob(const absl::Status& status) {
   const RegionId id = sweep_->view->region.id();
   if (status.ok()) {
     Known& known = known_[id];
-    known.point = point_;
+    known.point = HighestIn(point_, sweep_->view->region.range());
     known.written_at_sweep = known.written_before;
     known.left = sweep_->left;
     known.swept_at = clock().Now();
@@ -261,7 +271,7 @@ void GarbageCollector::EndJob(const absl::Status& status) {
   if (sweep_->deleted > 0) sweep_->view->peer->traffic.range_deleted = true;
   sweep_.reset();
   metrics_->waiting.Set(static_cast<double>(due_.size()));
-  if (due_.empty() && !has_failed_) collected_ = point_;
+  if (due_.empty() && !has_failed_) collected_ = point_.highest();
 }
 
 }  // namespace flotilla::store

@@ -1,5 +1,5 @@
 // The stage that deletes old versions and rollback marks in the regions that this store leads, up
-// to SafePoints::gc(). That is 0 until the cluster version allows the log entries
+// to SafePoints::gc_point(). That is 0 until the cluster version allows the log entries
 // (operation/collect.h).
 //
 // A pass sweeps the regions that are due, those with most garbage first. A sweep reads a region
@@ -120,7 +120,7 @@ class GarbageCollector final : public PacedStage {
   absl::btree_map<RegionId, Known> known_;
 
   // These describe the present or the last pass.
-  uint64_t point_ = 0;
+  GcPoint point_;
   bool has_failed_ = false;
   std::vector<RegionViewPtr> due_;  // The next one last.
   std::optional<Sweep> sweep_;

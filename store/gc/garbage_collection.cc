@@ -3,6 +3,16 @@
 #include <utility>
 
 namespace flotilla::store {
+namespace {
+
+GcPoint JustBefore(const GcPoint& point) {
+  const auto before = [](uint64_t timestamp) { return timestamp == 0 ? 0 : timestamp - 1; };
+  GcPoint lower(before(point.highest()));
+  for (const auto& [keyspace, timestamp] : point.held()) lower.Hold(keyspace, before(timestamp));
+  return lower;
+}
+
+}  // namespace
 
 GarbageCollection::GarbageCollection(const GarbageCollector::Parts& parts, SafePoints* safe_points,
                                      SnapshotReaders* readers, SafeTs safe_ts)
@@ -28,6 +38,7 @@ gc::v1::Report GarbageCollection::Report() {
     gc::v1::Reader& reported = *report.add_readers();
     reported.set_timestamp(reader.version);
     reported.set_idle_ms(static_cast<uint64_t>(env::Millis(clock_->Now() - reader.read_at)));
+    if (reader.keyspace.has_value()) reported.set_keyspace_id(*reader.keyspace);
     reported.set_caller(std::move(reader.caller));
   }
   return report;
@@ -36,12 +47,12 @@ gc::v1::Report GarbageCollection::Report() {
 bool GarbageCollection::Follow(const gc::v1::Orders& orders) {
   // The collect point follows soon after the end of a round.
   const bool had_round = std::exchange(orders_, orders).round_point() != 0;
-  readers_->SetTime(orders.now());
+  readers_->SetTime(orders.now(), orders.wants_keyspaces());
   if (orders.lock_grace_ms() != 0) safe_points_->set_lock_grace_ms(orders.lock_grace_ms());
-  if (orders.txn_safe_point() != 0) safe_points_->RaiseTxn(orders.txn_safe_point() - 1);
+  safe_points_->RaiseTxn(JustBefore({orders.txn_safe_point(), orders.txn_holds()}));
   const bool is_behind = orders.collect_point() > collector_.collected() + 1;
   if (is_behind) {
-    safe_points_->RaiseGc(orders.collect_point() - 1);
+    safe_points_->RaiseGc(JustBefore({orders.collect_point(), orders.collect_holds()}));
     collector_.Wake();
   }
   return had_round || orders.round_point() != 0 || is_behind;

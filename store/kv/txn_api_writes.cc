@@ -21,10 +21,6 @@ constexpr int kSweptKeys = 256;
 // A commit writes the encoded key three times, the new record and the previous one.
 size_t MaxBytesToResolve(const std::string& key) { return 4 * key.size() + 700; }
 
-const std::string& RequestKeyOf(const std::string& key) { return key; }
-const std::string& RequestKeyOf(const kvrpcpb::Mutation& mutation) { return mutation.key(); }
-std::span<const std::string> OneKey(const std::string& key) { return {&key, 1}; }
-
 // Returns the latest timestamp, ignoring kMaxTimestamp, which does not stand for a time.
 txn::Timestamp Latest(std::initializer_list<txn::Timestamp> timestamps) {
   txn::Timestamp latest = 0;
@@ -155,7 +151,7 @@ void TxnApi::RunChecked(TxnCommand command, const Request& request, Response* re
         if constexpr (std::is_same_v<Request, kvrpcpb::CheckTxnStatusRequest>) {
           metrics_.resolved.Increment(static_cast<double>(writes->unlocked.size()));
         }
-        txn::Timestamp lost = parts_.safe_points->gc();
+        txn::Timestamp lost = CollectedFor(*parts_.safe_points, request);
         // Other commands may still roll back: an erasure leaves no lock of a committed transaction.
         if constexpr (std::is_same_v<Request, kvrpcpb::CommitRequest>) {
           lost = std::max(lost, ErasedAt(request.keys(), request.start_version()));
@@ -206,8 +202,8 @@ void TxnApi::KvPrewrite(const kvrpcpb::PrewriteRequest& request,
           return absl::UnavailableError("the store cannot choose a commit timestamp without PD");
         }
         RETURN_IF_ERROR(txn::Prewrite(*store_.engine, request, max_ts, response, writes));
-        RETURN_IF_ERROR(txn::CheckCollected(*store_.engine, request, parts_.safe_points->gc(),
-                                            response, writes));
+        RETURN_IF_ERROR(txn::CheckCollected(
+            *store_.engine, request, CollectedFor(*parts_.safe_points, request), response, writes));
         RETURN_IF_ERROR(txn::CheckErased(*store_.engine, request,
                                          ErasedAt(request.mutations(), request.start_version()),
                                          response, writes));
@@ -259,7 +255,7 @@ void TxnApi::KvPessimisticLock(const kvrpcpb::PessimisticLockRequest& request,
         }
         const txn::Timestamp start_ts = request.start_version();
         RETURN_IF_ERROR(txn::CheckNotErased(start_ts, ErasedAt(request.mutations(), start_ts)));
-        return txn::CheckNotCollected(start_ts, parts_.safe_points->gc());
+        return txn::CheckNotCollected(start_ts, CollectedFor(*parts_.safe_points, request));
       });
 }
 

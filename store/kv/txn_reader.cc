@@ -25,10 +25,17 @@ absl::Status AboveSafeTimestamp(const TxnRead& read, txn::Timestamp safe_ts) {
   return errors::FromRegionError(error);
 }
 
+const std::string& KeyOfRead(const TxnRead& read) {
+  if (!read.keys.empty()) return read.keys.front();
+  return (read.ranges.empty() ? read.view->region.range() : read.ranges.front()).start;
+}
+
 }  // namespace
 
 void TxnReader::Read(TxnRead read) {
-  if (read.reads_versions && parts_.readers != nullptr) parts_.readers->OnRead(read.version);
+  if (read.reads_versions && parts_.readers != nullptr) {
+    parts_.readers->OnRead(read.version, KeyOfRead(read));
+  }
   const kvrpcpb::Context& context = *read.context;
   if (context.stale_read() || (context.replica_read() && !read.view->IsLedHere())) [[unlikely]] {
     const txn::Timestamp safe_ts = parts_.safe_ts(*read.view);
@@ -132,7 +139,7 @@ absl::Status TxnReader::ServeNow(TxnRead& read, const ReadPermit& permit) const 
 }
 
 absl::Status TxnReader::CheckSafePoint(const TxnRead& read) const {
-  const txn::Timestamp collected = parts_.safe_points->gc();
+  const txn::Timestamp collected = parts_.safe_points->GcOf(read.version, read.keys, read.ranges);
   if (read.reads_versions && read.version < collected) [[unlikely]] {
     return errors::kSnapshotTooOld.Status(
         "timestamp ", read.version, " is below the GC safe point ", collected,

@@ -3,11 +3,15 @@
 #define FLOTILLA_STORE_KV_TXN_REQUEST_CHECKS_H_
 
 #include <algorithm>
+#include <cstdint>
+#include <span>
+#include <string>
 #include <type_traits>
 
 #include "absl/status/status.h"
 #include "common/errors/errors.h"
 #include "store/format/cluster_version.h"
+#include "store/format/safe_points.h"
 #include "tikv/kvrpcpb_txn.pb.h"
 
 namespace flotilla::store {
@@ -52,6 +56,31 @@ absl::Status CheckClusterVersion(const ClusterVersion& version, const Request& r
       std::is_same_v<Request, kvrpcpb::DeleteRangeRequest> ||
       (std::is_same_v<Request, kvrpcpb::PrewriteRequest> && !request.context().is_retry_request());
   return version.Check(features::kTransactions, /*may_fail=*/begins);
+}
+
+inline const std::string& RequestKeyOf(const std::string& key) { return key; }
+inline const std::string& RequestKeyOf(const kvrpcpb::Mutation& mutation) { return mutation.key(); }
+inline std::span<const std::string> OneKey(const std::string& key) { return {&key, 1}; }
+
+// As SafePoints::GcOf, for the keys of a command and the start of its transaction.
+template <typename Request>
+uint64_t CollectedFor(const SafePoints& points, const Request& request) {
+  const auto highest = [&points](uint64_t start_ts, const auto& keys) {
+    uint64_t point = 0;
+    for (const auto& key : keys) {
+      point = std::max(point, points.GcOf(start_ts, OneKey(RequestKeyOf(key))));
+    }
+    return point;
+  };
+  if constexpr (requires { request.mutations(); }) {
+    return highest(request.start_version(), request.mutations());
+  } else if constexpr (requires { request.keys(); }) {
+    return highest(request.start_version(), request.keys());
+  } else if constexpr (requires { request.key(); }) {
+    return highest(request.start_version(), OneKey(request.key()));
+  } else {
+    return highest(request.lock_ts(), OneKey(request.primary_key()));
+  }
 }
 
 }  // namespace flotilla::store

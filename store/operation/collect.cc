@@ -10,7 +10,7 @@
 
 namespace flotilla::store {
 
-std::string EncodeCollect(uint64_t version, uint64_t safe_point, const txn::Writes& writes) {
+std::string EncodeCollect(uint64_t version, const GcPoint& safe_point, const txn::Writes& writes) {
   WriteCommand write(version, /*expected_bytes=*/0);
   for (const txn::Writes::Operation& operation : writes.operations) {
     if (operation.value.has_value()) {
@@ -24,14 +24,14 @@ std::string EncodeCollect(uint64_t version, uint64_t safe_point, const txn::Writ
   CHECK_OK(TakeCommandHeader(operations).status());
   std::string out;
   PutCommandHeader(out, {CommandKind::kCollect, version});
-  PutVarint64(out, safe_point);
+  PutGcPoint(out, safe_point);
   out.append(operations);
   return out;
 }
 
 absl::StatusOr<Collect> DecodeCollect(std::string_view body) {
   Collect command;
-  if (!GetVarint64(body, command.safe_point)) {
+  if (!GetGcPoint(body, command.safe_point)) {
     return absl::DataLossError("a command to collect garbage without a safe point");
   }
   command.operations = body;

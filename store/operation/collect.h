@@ -23,12 +23,12 @@
 namespace flotilla::store {
 
 struct Collect {
-  uint64_t safe_point = 0;
+  GcPoint safe_point;
   // As the body of a kWrite, without deletions of ranges.
   std::string_view operations;
 };
 
-std::string EncodeCollect(uint64_t version, uint64_t safe_point, const txn::Writes& writes);
+std::string EncodeCollect(uint64_t version, const GcPoint& safe_point, const txn::Writes& writes);
 // `body` follows the header.
 absl::StatusOr<Collect> DecodeCollect(std::string_view body);
 

@@ -23,7 +23,7 @@ void Erase(engine::WriteBatch& batch, const engine::KvEngine& engine, const Eras
            SafePoints* safe_points) {
   // A store that never has other garbage would keep all its erasures.
   if (safe_points != nullptr && safe_points->gc() != 0) {
-    CHECK_OK(RaiseGcPoint(batch, engine, safe_points->gc()));
+    CHECK_OK(RaiseGcPoint(batch, engine, safe_points->gc_point()));
   }
   for (const Erasure& erasure : erasures) {
     if (erasure.kind == Erasure::Kind::kValues) {
@@ -39,9 +39,9 @@ void Erase(engine::WriteBatch& batch, const engine::KvEngine& engine, const Eras
 absl::Status LoadSafePoints(const engine::KvEngine& engine, const KeyRange& range,
                             SafePoints* safe_points) {
   if (safe_points == nullptr) return absl::OkStatus();
-  ASSIGN_OR_RETURN(const uint64_t gc_point, LoadGcPoint(engine));
+  ASSIGN_OR_RETURN(const GcPoint gc_point, LoadGcPoint(engine));
   safe_points->RaiseGc(gc_point);
-  ASSIGN_OR_RETURN(const Erasures erasures, LoadErasures(engine, range, gc_point));
+  ASSIGN_OR_RETURN(const Erasures erasures, LoadErasures(engine, range, gc_point.Lowest()));
   for (const Erasure& erasure : erasures) {
     if (erasure.kind == Erasure::Kind::kValues) continue;
     safe_points->RaiseErased(erasure.range, erasure.timestamp);

@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "common/base/coding.h"
 #include "common/base/status_macros.h"
+#include "store/format/safe_points.h"
 
 namespace flotilla::store {
 namespace {
@@ -16,6 +17,8 @@ constexpr char kStatePrefix = 's';
 constexpr char kAppliedPrefix = 'a';
 constexpr char kTakenInPrefix = 't';
 constexpr char kGcPointPrefix = 'g';
+// A GC point that holds keyspaces back, from cluster version 0.5.0 on.
+constexpr char kHeldGcPointPrefix = 'h';
 constexpr char kDeletedKeyspacesPrefix = 'k';
 constexpr char kStateFormat = 1;
 constexpr char kTombstoneFormat = 2;
@@ -55,6 +58,39 @@ absl::StatusOr<bool> RaiseRecord(engine::WriteBatch& batch, const engine::KvEngi
   batch.Put(ColumnFamily::kMeta, key, value);
   RETURN_IF_ERROR(iterator->status());
   return true;
+}
+
+// Raises `point` to the recorded ones that hold keyspaces back, and returns their keys. Apply
+// workers that write at the same time leave several.
+absl::StatusOr<std::vector<std::string>> AddHeldGcPoints(const engine::KvEngine& engine,
+                                                         const engine::Snapshot* view,
+                                                         GcPoint& point) {
+  engine::ReadOptions options = AllWith(kHeldGcPointPrefix);
+  options.snapshot = view;
+  std::vector<std::string> keys;
+  const auto iterator = engine.NewIterator(ColumnFamily::kMeta, options);
+  for (iterator->SeekToFirst(); iterator->Valid(); iterator->Next()) {
+    std::string_view rest = iterator->key().substr(1);
+    GcPoint recorded;
+    if (!GetGcPoint(rest, recorded) || !rest.empty()) {
+      return absl::DataLossError("a malformed record of garbage collection");
+    }
+    point.Raise(recorded);
+    keys.emplace_back(iterator->key());
+  }
+  RETURN_IF_ERROR(iterator->status());
+  return keys;
+}
+
+// As in RaiseRecord, the point is in the key, and only a higher one deletes it.
+absl::Status RaiseHeldGcPoint(engine::WriteBatch& batch, const engine::KvEngine& engine,
+                              GcPoint point) {
+  ASSIGN_OR_RETURN(std::vector<std::string> former, AddHeldGcPoints(engine, nullptr, point));
+  std::string key(1, kHeldGcPointPrefix);
+  PutGcPoint(key, point);
+  if (std::erase(former, key) == 0) batch.Put(ColumnFamily::kMeta, key, "");
+  for (const std::string& lower : former) batch.Delete(ColumnFamily::kMeta, lower);
+  return absl::OkStatus();
 }
 
 bool TakeMerge(std::string_view& data, MergeState& merge) {
@@ -108,7 +144,7 @@ std::string EncodeRegionState(const RegionState& state) {
   }
   if (state.gc_point != 0) {
     out.push_back(kGcPointFormat);
-    PutVarint64(out, state.gc_point);
+    PutGcPoint(out, state.gc_point);
   }
   const bool tombstone = state.kind == RegionState::Kind::kTombstone;
   const bool merging = !tombstone && state.merge.any();
@@ -145,7 +181,7 @@ absl::StatusOr<RegionState> DecodeRegionState(std::string_view data) {
   }
   if (data.starts_with(kGcPointFormat)) {
     data.remove_prefix(1);
-    if (!GetVarint64(data, state.gc_point)) return absl::DataLossError("a malformed region state");
+    if (!GetGcPoint(data, state.gc_point)) return absl::DataLossError("a malformed region state");
   }
   if (data.size() < 2 || data[0] < kStateFormat || data[0] > kMergeFormat) {
     return absl::DataLossError("a region state of an unknown format");
@@ -201,24 +237,28 @@ void PutTakenIn(engine::WriteBatch& batch, RegionId region_id) {
 }
 
 absl::Status RaiseGcPoint(engine::WriteBatch& batch, const engine::KvEngine& engine,
-                          uint64_t timestamp) {
+                          const GcPoint& point) {
+  if (!point.held().empty()) RETURN_IF_ERROR(RaiseHeldGcPoint(batch, engine, point));
+  const uint64_t timestamp = point.Lowest();
   ASSIGN_OR_RETURN(const bool is_new, RaiseRecord(batch, engine, kGcPointPrefix, timestamp, ""));
   return is_new ? ForgetErasures(batch, engine, timestamp) : absl::OkStatus();
 }
 
-absl::StatusOr<uint64_t> LoadGcPoint(const engine::KvEngine& engine, const engine::Snapshot* view) {
+absl::StatusOr<GcPoint> LoadGcPoint(const engine::KvEngine& engine, const engine::Snapshot* view) {
   engine::ReadOptions options = AllWith(kGcPointPrefix);
   options.snapshot = view;
   const auto iterator = engine.NewIterator(ColumnFamily::kMeta, options);
   iterator->SeekToLast();
   RETURN_IF_ERROR(iterator->status());
   uint64_t timestamp = 0;
-  if (!iterator->Valid()) return timestamp;
+  if (!iterator->Valid()) return GcPoint();
   std::string_view key = iterator->key().substr(1);
   if (!GetBigEndian64(key, timestamp) || !key.empty()) {
     return absl::DataLossError("a malformed record of garbage collection");
   }
-  return timestamp;
+  GcPoint point(timestamp);
+  RETURN_IF_ERROR(AddHeldGcPoints(engine, view, point).status());
+  return point;
 }
 
 absl::Status RaiseDeletedKeyspaces(engine::WriteBatch& batch, const engine::KvEngine& engine,

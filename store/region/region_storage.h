@@ -26,6 +26,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "common/base/gc_point.h"
 #include "common/engine/kv_engine.h"
 #include "common/raft/types.h"
 #include "flotilla/keyspace.pb.h"
@@ -53,7 +54,7 @@ struct RegionState {
   raft::EntryId removed_at = {};
   MergeState merge = {};
   // Only in a snapshot: the GC point of the store that made it, and its erasures of the range.
-  uint64_t gc_point = 0;
+  GcPoint gc_point = {};
   Erasures erasures = {};
   // Also only in a snapshot: that store's record of deleted keyspaces.
   keyspace::v1::DeletedKeyspaces deleted_keyspaces = {};
@@ -78,13 +79,13 @@ absl::StatusOr<raft::EntryId> DecodeApplied(std::string_view data);
 void PutRegionState(engine::WriteBatch& batch, const RegionState& state);
 void PutApplied(engine::WriteBatch& batch, RegionId region_id, raft::EntryId applied);
 void PutTakenIn(engine::WriteBatch& batch, RegionId region_id);
-// Records that garbage is collected up to `timestamp`, unless a higher one is recorded, and
-// forgets the erasures up to it.
+// Records that garbage is collected up to `point`, wherever no higher one is recorded, and forgets
+// the erasures up to its lowest timestamp.
 absl::Status RaiseGcPoint(engine::WriteBatch& batch, const engine::KvEngine& engine,
-                          uint64_t timestamp);
+                          const GcPoint& point);
 // 0: nothing was collected. Null `view`: the latest state.
-absl::StatusOr<uint64_t> LoadGcPoint(const engine::KvEngine& engine,
-                                     const engine::Snapshot* view = nullptr);
+absl::StatusOr<GcPoint> LoadGcPoint(const engine::KvEngine& engine,
+                                    const engine::Snapshot* view = nullptr);
 // Records the list, unless its version or a higher one is recorded.
 absl::Status RaiseDeletedKeyspaces(engine::WriteBatch& batch, const engine::KvEngine& engine,
                                    const keyspace::v1::DeletedKeyspaces& deleted);

@@ -40,7 +40,7 @@ struct ResolvedTimestamps::LockCensus {
     ++locks;
     const txn::Timestamp start_ts = lock.lock_version();
     oldest = std::min(oldest, start_ts);
-    const bool is_too_old = start_ts <= txn_safe_point;
+    const bool is_too_old = start_ts <= txn_safe_point.Of(GcKeyspaceOf(lock.key()));
     if (!is_too_old && !locks::HasExpired(lock, Before(kClientsTurnMs))) return;
     if (key_bytes > kMaxExpiredKeyBytes) return;
     const bool is_pessimistic = locks::IsPessimistic(lock);
@@ -69,7 +69,7 @@ struct ResolvedTimestamps::LockCensus {
   }
 
   txn::Timestamp now = 0;
-  txn::Timestamp txn_safe_point = 0;
+  GcPoint txn_safe_point = {};
   uint64_t lock_grace_ms = 0;
   std::set<txn::Timestamp> awaited = {};
   uint64_t locks = 0;

@@ -231,9 +231,9 @@ Answer SplitKeys(const KvEngine& engine) {
 
 Answer StateAtStart(const KvEngine& engine) {
   ASSIGN_OR_RETURN(const auto regions, store::LoadRegions(engine));
-  ASSIGN_OR_RETURN(const uint64_t gc_point, store::LoadGcPoint(engine));
+  ASSIGN_OR_RETURN(const GcPoint gc_point, store::LoadGcPoint(engine));
   ASSIGN_OR_RETURN(const auto merged, store::LoadTakenIn(engine));
-  std::string text = absl::StrCat(gc_point, " ", merged.size());
+  std::string text = absl::StrCat(gc_point.highest(), " ", merged.size());
   for (const store::PersistedRegion& region : regions) {
     text += store::EncodeRegionState(region.state) + store::EncodeApplied(region.applied);
   }

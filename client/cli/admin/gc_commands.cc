@@ -123,6 +123,15 @@ void DescribeGcObstacles(client::Admin& admin, const Console& console, const GcS
     result.json["notes"].push_back({{"cause", note.cause}, {"text", note.text}});
     text += note.text + "\n";
   }
+  result.json["held_keyspaces"] = Json::array();
+  for (const gc::v1::Hold& hold : status.holds()) {
+    Json json{{"id", hold.keyspace_id()}};
+    toolkit::AddUint64(json, "txn_safe_point", hold.timestamp());
+    result.json["held_keyspaces"].push_back(std::move(json));
+    text += fmt::format("a barrier or reader holds the keyspace with id {} at {} ({})\n",
+                        hold.keyspace_id(), hold.timestamp(),
+                        toolkit::GcTimeText(hold.timestamp(), status.now()));
+  }
   if (status.round_point() != 0) {
     text += fmt::format("waiting for locks before {} to be resolved in {}:\n", status.round_point(),
                         toolkit::Counted(status.unresolved_count(), "key range"));

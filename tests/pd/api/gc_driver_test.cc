@@ -275,8 +275,8 @@ TEST(GcReadersTest, IdleReadersFromBeforeRestartsDoNotDisplaceALiveOne) {
   live.add_readers()->set_timestamp(200);
   readers.OnReport(StoreId(1), live, 0);
   const auto oldest = readers.Oldest(std::chrono::minutes(10));
-  ASSERT_TRUE(oldest.has_value());
-  EXPECT_EQ(oldest->timestamp(), 200u);
+  ASSERT_EQ(oldest.size(), 1u);
+  EXPECT_EQ(oldest.begin()->second.timestamp(), 200u);
 }
 
 TEST_F(GcDriverTest, AStoreThatDoesNotCollectShowsAsLag) {

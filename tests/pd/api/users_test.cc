@@ -4,6 +4,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <set>
+
 #include "common/auth/state_changes.h"
 #include "common/env/random.h"
 #include "pd/api/auth_api.h"
@@ -147,6 +149,35 @@ TEST_F(PdUsersTest, AUserHasOnlyItsOwnBarriersAndNotForLong) {
   ASSERT_EQ(SetBarrier("feed-own", 86'400), "");
   Become("ada");
   EXPECT_EQ(DeleteBarrier("feed-own"), "") << "it is still hers";
+}
+
+TEST_F(PdUsersTest, AUsersBarriersHaveOwnNamesAndKeyspacesOnceAllServersKnowThem) {
+  const auto names = [this] {
+    std::set<std::string> all;
+    const auto status = Call(gc_, &GcApi::GetStatus, gc::v1::GetStatusRequest());
+    for (const auto& barrier : status.barriers()) all.insert(barrier.barrier_id());
+    return all;
+  };
+  const auto keyspaces = [this](const char* id) {
+    return MustRead(store_.reader().Barrier(id)).value().keyspaces_size();
+  };
+  Become("ada");
+  ASSERT_EQ(SetBarrier("old", 60), "");
+  EXPECT_EQ(keyspaces("old"), 0);
+  RaiseVersion("0.5.0");
+  ASSERT_EQ(SetBarrier("old", 60) + SetBarrier("nightly", 60), "");
+  EXPECT_EQ(keyspaces("old"), 1);
+  Become("flotilla-admin");
+  ASSERT_EQ(SetBarrier("nightly", 60) + SetBarrier("nightly~ada", 90), "");
+  EXPECT_EQ(keyspaces("nightly"), 0);
+  EXPECT_EQ(keyspaces("nightly~ada"), 1);
+  EXPECT_THAT(names(), ::testing::ElementsAre("nightly", "nightly~ada", "old"));
+  Become("ada");
+  EXPECT_THAT(names(), ::testing::ElementsAre("nightly", "old"));
+  ASSERT_EQ(DeleteBarrier("old") + DeleteBarrier("nightly") + DeleteBarrier("nightly"), "");
+  EXPECT_THAT(SetBarrier("", 60), HasSubstr("should be 1 to"));
+  Become("flotilla-admin");
+  EXPECT_THAT(names(), ::testing::ElementsAre("nightly"));
 }
 
 TEST_F(PdUsersTest, TheAuditLogHasTheBarriersThatMatter) {

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <limits>
+#include <map>
 
 namespace flotilla::pd {
 namespace {
@@ -80,6 +81,33 @@ TEST(GcRulesTest, TimeToLive) {
   EXPECT_EQ(BarrierTtlSeconds(Barrier("a", 1), kNow), never);
   EXPECT_EQ(BarrierTtlSeconds(Barrier("a", 1, kNow + 1), kNow), 1);
   EXPECT_EQ(BarrierTtlSeconds(Barrier("a", 1, kNow - 5), kNow), 0);
+}
+
+TEST(GcRulesTest, ABarrierOrReaderOfAKeyspaceHoldsBackNoOtherAndNoneGoesBack) {
+  meta::v1::GcState state;
+  meta::v1::GcBarrier feed = Barrier("feed", 40, kNow + 1);
+  feed.add_keyspaces(1);
+  ASSERT_EQ(AdvanceTxnSafePoint(state, {feed}, 100, kNow)->new_value(), 100u);
+  EXPECT_TRUE(CheckBarrier(state, feed).ok());
+  EXPECT_FALSE(CheckBarrier(state, Barrier("all", 40)).ok());
+  meta::v1::GcBarrier wider = feed;
+  wider.add_keyspaces(2);
+  EXPECT_FALSE(CheckBarrier(state, wider).ok());
+  EXPECT_TRUE(CheckBarrier(state, wider, &feed).ok()) << "after a further grant";
+  GcPoint target(200);
+  target.Hold(3, 150);
+  ASSERT_TRUE(AdvanceTxnSafePoint(state, {wider}, target, kNow).ok());
+  EXPECT_EQ(TxnPointOf(state).held(), (std::map<uint32_t, uint64_t>{{1, 40}, {2, 100}, {3, 150}}));
+  ASSERT_TRUE(AdvanceTxnSafePoint(state, {wider}, 300, kNow + 1).ok());
+  EXPECT_EQ(TxnPointOf(state), GcPoint(300));
+}
+
+TEST(GcRulesTest, TooManyHeldKeyspacesHoldBackAllKeys) {
+  meta::v1::GcState state;
+  GcPoint target(5000);
+  for (uint32_t id = 0; id < 1000; ++id) target.Hold(id, 1000 + id);
+  EXPECT_EQ(AdvanceTxnSafePoint(state, {}, target, kNow)->new_value(), 1000 + kMaxHeldKeyspaces);
+  EXPECT_EQ(TxnPointOf(state).held().size(), kMaxHeldKeyspaces);
 }
 
 }  // namespace

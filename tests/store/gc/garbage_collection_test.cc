@@ -236,5 +236,43 @@ TEST_F(GarbageCollectionTest, TheStoredPointSurvivesBatchesInAnyOrder) {
   EXPECT_TRUE(low->empty());
 }
 
+TEST_F(GarbageCollectionTest, AHeldKeyspaceKeepsItsVersionsAlsoInARegionWithOthers) {
+  AddRegion(1, "", "");
+  const auto key = [](char keyspace) { return std::string{'x', 0, 0, keyspace}; };
+  for (const char keyspace : {'\1', '\2', '\3'}) {
+    for (const uint64_t commit_ts : {10u, 20u, 30u}) Put(key(keyspace), commit_ts);
+  }
+  GcPoint point(99);
+  point.Hold(2, 25);
+  points_.RaiseGc(point);
+  CollectAt(0);
+  EXPECT_EQ(Versions(key(1)) + Versions(key(3)), 2);
+  EXPECT_EQ(Versions(key(2)), 2);
+  EXPECT_EQ(replica_points_.gc_point(), point);
+  EXPECT_EQ(HighestIn(point, codec_.TxnRangeOfKeyspaces(2, 2)), 25u);
+  EXPECT_EQ(HighestIn(point, codec_.RangeOfKeyspaces(2, 2)), 25u);
+  EXPECT_EQ(HighestIn(point, codec_.EncodeRange(key(2), key(3) + '\0')), 99u);
+  const RegionState sent{.peer_id = {}, .region = {}, .gc_point = LoadGcPoint(engine_).value()};
+  EXPECT_EQ(DecodeRegionState(EncodeRegionState(sent)).value().gc_point, point);
+  CollectAt(200);
+  EXPECT_EQ(Versions(key(2)), 1);
+  EXPECT_EQ(LoadGcPoint(engine_).value(), GcPoint(199));
+}
+
+TEST_F(GarbageCollectionTest, HeldPointsMayBeWrittenInAnyOrder) {
+  GcPoint first(50);
+  first.Hold(1, 10);
+  GcPoint second(90);
+  second.Hold(2, 20);
+  const auto early = engine_.NewBatch();
+  const auto late = engine_.NewBatch();
+  CHECK_OK(RaiseGcPoint(*early, engine_, first));
+  CHECK_OK(RaiseGcPoint(*late, engine_, second));
+  CHECK_OK(engine_.Write(*late));
+  CHECK_OK(engine_.Write(*early));
+  EXPECT_EQ(LoadGcPoint(engine_).value().Of(1), 90u);
+  EXPECT_EQ(LoadGcPoint(engine_).value().Of(2), 50u);
+}
+
 }  // namespace
 }  // namespace flotilla::store
