@@ -173,6 +173,7 @@ void UsageApi::Enter(const usage::v1::ReportRequest& request, usage::v1::ReportR
   const env::Instant now = clock_->Now();
   MutexLock lock(mutex_);
   book_.Add(request, now);
+  response->set_stores(static_cast<uint32_t>(book_.stores()));
   for (const usage::v1::Use& use : request.uses()) {
     by_keyspace_.Add(KeyspaceLabel(reader, use.keyspace_id()), use, now);
     if (!use.user().empty()) by_user_.Add(use.user(), use, now);

@@ -52,6 +52,8 @@ class UsageBook {
 
   void Add(const usage::v1::ReportRequest& report, env::Instant now);
 
+  // Those that have reported within kWindow of the last report.
+  size_t stores() const { return stores_.size(); }
   bool HasReported(uint64_t store_id, env::Instant now) const;
   usage::v1::Size SizeOf(uint32_t keyspace, env::Instant now) const;
   // The store's part of a keyspace's `rate`.

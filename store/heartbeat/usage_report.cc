@@ -37,7 +37,7 @@ void UsageReport::FetchQuotas(pdclient::PdClient& pd, pdclient::StatusCallback d
 void UsageReport::OnReported(int sent_entries, const absl::StatusOr<ReportResponse>& answer) {
   AuditBuffer& audit = parts_.tenants->audit();
   if (answer.ok() || absl::IsUnimplemented(answer.status())) audit.Confirm(sent_entries);
-  if (!answer.ok()) return;
+  if (!answer.ok()) return parts_.tenants->SetLimits(without_pd_);
   Follow(*answer);
   if (audit.bytes() > AuditBuffer::kMaxReportBytes) PollWithin(env::Duration::zero());
 }
@@ -82,6 +82,7 @@ void UsageReport::Follow(const ReportResponse& answer) {
   for (const auto& [id, name] : answer.names()) accounts.SetName(id, name);
   sizes_.Follow(answer, parts_.tenants->clock().Now());
   std::vector<TenantLimits> all;
+  without_pd_.clear();
   for (const usage::v1::Allowance& allowance : answer.allowances()) {
     const usage::v1::Quota& quota = allowance.quota();
     accounts.SetName(quota.keyspace_id(), quota.keyspace());
@@ -90,6 +91,10 @@ void UsageReport::Follow(const ReportResponse& answer) {
       limits.requests_per_second = allowance.requests_per_second();
     if (sizes_.IsSpent(quota.keyspace_id())) limits.spent_bytes = quota.size_bytes();
     limits.is_audited = quota.audits_writes();
+    std::optional<double>& rate = without_pd_.emplace_back(limits).requests_per_second;
+    if (rate.has_value() && answer.stores() != 0) {
+      rate = std::max(*rate, static_cast<double>(quota.requests_per_second()) / answer.stores());
+    }
   }
   parts_.tenants->SetLimits(all);
 }

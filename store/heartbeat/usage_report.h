@@ -6,6 +6,7 @@
 #define FLOTILLA_STORE_HEARTBEAT_USAGE_REPORT_H_
 
 #include <chrono>
+#include <vector>
 
 #include "common/auth/directory.h"
 #include "common/pdclient/pd_client.h"
@@ -41,6 +42,8 @@ class UsageReport final : public PdPoller {
 
   const Parts parts_;
   KeyspaceSizes sizes_;
+  // The last limits, with at least an equal part of each rate: leaders move also without PD.
+  std::vector<TenantLimits> without_pd_;
   env::Instant sent_at_;
   env::Duration cpu_{};
 };

@@ -117,6 +117,23 @@ TEST_F(QuotasTest, ARateHoldsOverThreeStoresAlsoWithoutPd) {
   EXPECT_THAT(refusals_, ::testing::IsEmpty());
 }
 
+TEST_F(QuotasTest, ANewLeaderHasAnEqualPartOfTheRateWithoutPd) {
+  const std::string key = 'r' + left_.substr(1);
+  SetQuota("requests_per_second: 90");
+  for (int i = 0; i < 8; ++i) Write("a", 5);
+  // The client learns the addresses of both stores.
+  for (const size_t leader : {1U, 2U}) {
+    MoveLeader(key, node(leader));
+    RunFor(seconds(8));
+  }
+  cluster_->pd().front()->Kill();
+  RunFor(seconds(15));
+  EXPECT_NEAR(RateOver(seconds(5)), 90, 9);
+  MoveLeader(key, node(1));
+  EXPECT_NEAR(RateOver(seconds(10)), 30, 3);
+  cluster_->StartPd(*cluster_->pd().front());
+}
+
 TEST_F(QuotasTest, ASizeIsExceededBySecondsOfWritesAndRecoversByItself) {
   SetQuota("size_bytes: 500000 requests_per_second: 50");
   Write("a", 1'000'000);
