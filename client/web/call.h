@@ -57,6 +57,12 @@ class Call final : public http::Exchange {
 
   const Login& login() const { return setup_.login; }
   const auth::Caller& caller() const { return *setup_.login.caller; }
+  // Whose share of the server's pools it uses. Other logins than users may serve several teams, so
+  // they have a share for each keyspace.
+  std::string team() const {
+    if (login().is_user()) return caller().name;
+    return caller().name + '\n' + std::string(Query("keyspace").value_or(""));
+  }
   // The decoded bytes of "{name}" or "{name...}". REQUIRES: the route's path has it.
   const std::string& Parameter(std::string_view name) const;
   // The first query parameter of that name, decoded; in a query, + is a space.

@@ -99,8 +99,8 @@ std::vector<CallPtr> OpenStreams::List() {
   std::vector<CallPtr> calls;
   {
     MutexLock lock(mutex_);
-    std::erase_if(calls_, [&](const std::weak_ptr<Call>& weak) {
-      calls.push_back(weak.lock());
+    std::erase_if(calls_, [&](const Stream& stream) {
+      calls.push_back(stream.call.lock());
       return calls.back() == nullptr || calls.back()->is_closed();
     });
   }
@@ -111,12 +111,13 @@ std::vector<CallPtr> OpenStreams::List() {
 absl::Status OpenStreams::Add(const CallPtr& call) {
   // It forgets those that have ended.
   List();
+  std::unique_ptr<FairShares::Slot> slot = shares_.Take(call->team());
   MutexLock lock(mutex_);
-  if (calls_.size() >= limit_) {
+  if (slot == nullptr) {
     return absl::UnavailableError(
-        fmt::format("{} streams are open, which is the limit: try again later", limit_));
+        fmt::format("{} streams are open, which is the limit: try again later", calls_.size()));
   }
-  calls_.push_back(call);
+  calls_.push_back({call, std::move(slot)});
   return absl::OkStatus();
 }
 
@@ -161,8 +162,9 @@ Dispatcher::Dispatcher(const WebOptions& options, const Services& services, cons
       busy_(services.metrics->AddCounter("flotilla_web_busy_total",
                                          "Requests refused at the limit of workers or of streams")),
       assets_(EmbeddedFiles()),
-      workers_(options.workers, options.max_waiting_for_worker),
-      transfer_workers_(options.transfer_workers, /*max_waiting=*/0),
+      workers_(options.workers, options.max_waiting_for_worker, http::Workers::Sharing::kByTeam),
+      transfer_workers_(options.transfer_workers, /*max_waiting=*/0,
+                        http::Workers::Sharing::kByTeam),
       bodies_(options, services, std::bind_front(&Dispatcher::OpenKeyspace, this)) {}
 
 void Dispatcher::Stop() {
@@ -311,7 +313,7 @@ void Dispatcher::Dispatch(const CallPtr& call) {
   const RunOn run_on = call->setup().entry->route.run_on;
   if (run_on == RunOn::kLoop) return RunHandler(call);
   http::Workers& pool = run_on == RunOn::kWorker ? workers_ : transfer_workers_;
-  if (pool.Add([call] { RunHandler(call); })) return;
+  if (pool.Add([call] { RunHandler(call); }, call->team())) return;
   busy_.Increment();
   call->Fail(
       absl::UnavailableError("all workers for requests of this kind are busy: try again later"));

@@ -15,6 +15,7 @@
 #include "client/web/call.h"
 #include "client/web/router.h"
 #include "client/web/web_server.h"
+#include "common/base/fair_shares.h"
 #include "common/base/mutex.h"
 #include "common/http/exchange.h"
 #include "common/http/workers.h"
@@ -26,9 +27,9 @@ namespace flotilla::web {
 // Thread-safe.
 class OpenStreams {
  public:
-  explicit OpenStreams(size_t limit) : limit_(limit) {}
+  explicit OpenStreams(size_t limit) : shares_(limit) {}
 
-  // Unavailable: the limit is reached.
+  // Unavailable: the call's team has its share.
   absl::Status Add(const CallPtr& call);
   // Aborts those whose token is not among `tokens` with a sufficient role.
   void AbortRevoked(const Tokens& tokens, int64_t wall_ms);
@@ -36,12 +37,17 @@ class OpenStreams {
   size_t Count() { return List().size(); }
 
  private:
+  struct Stream {
+    std::weak_ptr<Call> call;
+    std::unique_ptr<FairShares::Slot> slot;
+  };
+
   // Also forgets those that have ended.
   std::vector<CallPtr> List();
 
-  const size_t limit_;
+  FairShares shares_;
   Mutex mutex_;
-  std::vector<std::weak_ptr<Call>> calls_ ABSL_GUARDED_BY(mutex_);
+  std::vector<Stream> calls_ ABSL_GUARDED_BY(mutex_);
 };
 
 class Dispatcher final : public http::Service {

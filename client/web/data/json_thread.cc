@@ -20,7 +20,8 @@ JsonThread::JsonThread(metrics::Registry* metrics)
           metrics->AddGauge("flotilla_web_json_waiting_bytes",
                             "Large requests and responses waiting to be parsed or formatted")),
       // TryRun bounds the queue, by bytes.
-      thread_(/*threads=*/1, /*max_waiting=*/INT32_MAX, "web-json") {}
+      thread_(/*threads=*/1, /*max_waiting=*/INT32_MAX, http::Workers::Sharing::kNone, "web-json") {
+}
 
 void JsonThread::Run(size_t bytes, Task task) {
   if (bytes <= kMaxInlineBytes) return std::move(task)();

@@ -143,10 +143,12 @@ class QueryService {
 
   void Submit(const CallPtr& call) {
     pending_.Increment();
-    const bool is_added = workers_.Add([this, call] {
-      if (const absl::Status status = Serve(*call); !status.ok()) Refuse(*call, status);
-      pending_.Decrement();
-    });
+    const bool is_added = workers_.Add(
+        [this, call] {
+          if (const absl::Status status = Serve(*call); !status.ok()) Refuse(*call, status);
+          pending_.Decrement();
+        },
+        call->team());
     if (is_added) return;
     pending_.Decrement();
     call->Fail(absl::UnavailableError(fmt::format("{} queries are waiting already", kMaxWaiting)));
@@ -233,7 +235,7 @@ class QueryService {
   // It limits the size of temporary files.
   sql::Vfs vfs_;
   std::atomic<bool> is_stopping_{false};
-  http::Workers workers_{kThreads, kMaxWaiting};
+  http::Workers workers_{kThreads, kMaxWaiting, http::Workers::Sharing::kByTeam};
 };
 
 }  // namespace

@@ -10,6 +10,7 @@
 namespace flotilla::web::rqlite {
 namespace {
 
+// These limits are those of a team alone (FairShares).
 constexpr int kReaders = 8;
 constexpr int kMaxDrafts = 4;
 // For all readers, and for the writer of each database.
@@ -59,6 +60,7 @@ struct Service::Entry {
   SharedView recent;
   // The service's mutex guards these.
   uint64_t last_use = 0;
+  std::string team;
   std::deque<Job> writes;
   bool has_writer = false;
   // Only the writer uses it.
@@ -111,8 +113,9 @@ Service::Service(const Services& services, const SqlOptions& options)
           &services.metrics->AddGauge("flotilla_web_sql_script_bytes",
                                       "SQL scripts that wait or run"))),
       sandboxes_(options.enforces_foreign_keys),
-      readers_(kReaders, kMaxWaitingJobs),
-      writers_(kMaxOpenDatabases, kMaxOpenDatabases),
+      drafts_(kMaxDrafts),
+      readers_(kReaders, kMaxWaitingJobs, http::Workers::Sharing::kByTeam),
+      writers_(kMaxOpenDatabases + kMaxOpenDatabases / 3, kMaxOpenDatabases),
       scheduler_(clock_) {
   scheduler_.Add(this);
   scheduler_.Start();
@@ -147,23 +150,28 @@ absl::StatusOr<Service::EntryPtr> Service::EntryOf(const Call& call, const std::
   RETURN_IF_ERROR(call.keyspace().transactions.status());
   RETURN_IF_ERROR(CheckDatabaseName(name));
   const std::array key{call.keyspace().name, call.keyspace().user_token, name};
+  const std::string team = call.team();
   MutexLock lock(mutex_);
   if (!entries_.contains(key) && entries_.size() >= kMaxOpenDatabases) {
     auto oldest = entries_.end();
+    size_t own = 0;
     for (auto at = entries_.begin(); at != entries_.end(); ++at) {
+      if (at->second->team == team) ++own;
       if (at->second.use_count() > 1) continue;
       if (oldest == entries_.end() || at->second->last_use < oldest->second->last_use) oldest = at;
     }
-    if (oldest == entries_.end()) {
+    if (oldest != entries_.end()) {
+      entries_.erase(oldest);
+    } else if (!FairShares::Allows(kMaxOpenDatabases, own, entries_.size())) {
       return absl::UnavailableError(fmt::format(
           "requests for {} other databases are running, which is the limit: try again later",
-          kMaxOpenDatabases));
+          entries_.size()));
     }
-    entries_.erase(oldest);
   }
   EntryPtr& entry = entries_[key];
   if (entry == nullptr) entry = std::make_shared<Entry>(name, &cache_, clock_);
   entry->last_use = ++uses_;
+  entry->team = team;
   return entry;
 }
 
@@ -174,7 +182,7 @@ absl::StatusOr<std::shared_ptr<sql::Database>> Service::Find(const Call& call,
 }
 
 void Service::Offload(const CallPtr& call, std::function<void()> task) {
-  if (!readers_.Add(std::move(task))) Refuse(*call, TooManyJobs());
+  if (!readers_.Add(std::move(task), call->team())) Refuse(*call, TooManyJobs());
 }
 
 void Service::Submit(Job job) {
@@ -301,15 +309,15 @@ void Service::WriteGroup(const EntryPtr& entry) {
 }
 
 absl::StatusOr<sql::Head> Service::RunAndCommit(Entry& entry, sql::Writer& writer, Group& group) {
+  std::unique_ptr<FairShares::Slot> slot;
   {
     MutexLock lock(mutex_);
-    while (drafts_ == kMaxDrafts) has_fewer_drafts_.Wait(mutex_);
-    ++drafts_;
+    while ((slot = drafts_.Take(entry.team)) == nullptr) has_fewer_drafts_.Wait(mutex_);
   }
-  const absl::Cleanup leave = [this] {
+  const absl::Cleanup leave = [this, &slot] {
     MutexLock lock(mutex_);
-    --drafts_;
-    has_fewer_drafts_.NotifyOne();
+    slot.reset();
+    has_fewer_drafts_.NotifyAll();
   };
   ASSIGN_OR_RETURN(sql::View view, writer.Read());
   RETURN_IF_ERROR(view.CheckExists());

@@ -23,6 +23,7 @@
 #include "client/web/sql/routes.h"
 #include "client/web/sql/runner.h"
 #include "client/web/sql/shared.h"
+#include "common/base/fair_shares.h"
 #include "common/env/thread_scheduler.h"
 #include "common/http/workers.h"
 
@@ -96,7 +97,7 @@ class Service final : private env::Stage {
   std::map<std::array<std::string, 3>, EntryPtr> entries_ ABSL_GUARDED_BY(mutex_);
   uint64_t uses_ ABSL_GUARDED_BY(mutex_) = 0;
   // The writers that have a draft. Those that wait for the lock of their database do not count.
-  int drafts_ ABSL_GUARDED_BY(mutex_) = 0;
+  FairShares drafts_;
   CondVar has_fewer_drafts_;
   http::Workers readers_;
   http::Workers writers_;
