@@ -54,6 +54,7 @@ struct Proposal {
   // The tenant's own view of the command for PeerDelegate::CheckProposal.
   uint64_t epoch_version = 0;
   bool adds_data = false;
+  bool uses_reserve = false;
   ProposalCallback callback;  // May be null: the result is discarded.
   // May be null. Destroyed when the proposal is settled: refused, applied and visible, lost to a
   // later term or covered by a snapshot, or when the peer is removed. Unlike `callback` it outlives

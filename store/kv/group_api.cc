@@ -11,6 +11,7 @@
 #include "common/errors/errors.h"
 #include "store/format/value_format.h"
 #include "store/operation/group_swap.h"
+#include "store/request/growth.h"
 
 namespace flotilla::store {
 
@@ -71,7 +72,7 @@ absl::StatusOr<multiraft::Proposal> GroupApi::ProposalOf(const group::v1::WriteR
                    CheckKeys(request.context(), keys, region));
   const int64_t now_ms = store_.clock->WallMillis();
   multiraft::Proposal proposal;
-  proposal.adds_data = false;
+  proposal.adds_data = AddsData(request);
   WriteCommand write(region.version(), request.ByteSizeLong());
   const size_t header_bytes = write.ByteSize();
   for (const auto& mutation : request.mutations()) {
@@ -81,7 +82,6 @@ absl::StatusOr<multiraft::Proposal> GroupApi::ProposalOf(const group::v1::WriteR
     }
     ASSIGN_OR_RETURN(const uint64_t expiry, ExpiryOf(mutation.ttl_seconds(), now_ms));
     write.Put(*store_.codec, mutation.key(), mutation.value(), expiry);
-    proposal.adds_data = true;
   }
   proposal.command = std::move(write).Take();
   // An ordinary write is atomic, and shares its entry with others.

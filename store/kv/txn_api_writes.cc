@@ -10,6 +10,7 @@
 #include "store/kv/txn_request_checks.h"
 #include "store/operation/erase.h"
 #include "store/region/region_storage.h"
+#include "store/request/growth.h"
 #include "store/txn/collected.h"
 
 namespace flotilla::store {
@@ -169,7 +170,6 @@ absl::Status TxnApi::AdmitLocks(TxnCommand& command, const std::string& primary,
   if (bytes > limits_.max_entry_bytes) {
     return errors::RaftEntryTooLarge(command.view->region.id(), bytes, limits_.max_entry_bytes);
   }
-  command.adds_data = true;
   command.permit = std::move(permit);
   if (command.permit != nullptr) return absl::OkStatus();
   ASSIGN_OR_RETURN(command.permit,
@@ -193,6 +193,8 @@ void TxnApi::KvPrewrite(const kvrpcpb::PrewriteRequest& request,
     return mutation.op() == kvrpcpb::Insert || mutation.op() == kvrpcpb::CheckNotExists;
   });
   if (reads) command->reads_at = request.start_version();
+  command->adds_data = AddsData(request);
+  command->uses_reserve = UsesReserve(request);
   command->is_bulk = IsBulk(request.context());
   if (may_commit) command->min_commit_ts = request.min_commit_ts();
   Run(*std::move(command), response,

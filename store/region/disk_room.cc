@@ -51,7 +51,7 @@ std::optional<StoreId> DiskRoom::WhatStopsGrowth(const Region& region) const {
 }
 
 bool DiskRoom::Drops(const raft::MessageBody& body, const Region* region) const {
-  if (reserve_->level() != disk::DiskLevel::kCritical) [[likely]]
+  if (!IsCritical()) [[likely]]
     return false;
   const auto* append = std::get_if<raft::AppendRequest>(&body);
   if (append == nullptr || append->entries.empty()) return false;

@@ -33,6 +33,8 @@ class DiskRoom {
   // DiskFull, which names a store, when the region's data must not grow now.
   absl::Status CheckGrowth(const Region& region);
 
+  // The reserve is running low.
+  bool IsCritical() const { return reserve_->level() == disk::DiskLevel::kCritical; }
   // The level reported to other stores, and one reported by another store.
   bool IsFull() const { return reserve_->level() != disk::DiskLevel::kRoomy; }
   void Heard(StoreId store, bool full) {

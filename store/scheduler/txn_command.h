@@ -52,6 +52,7 @@ struct TxnCommand {
   bool holds_locks = false;
   bool keeps_place = false;
   bool adds_data = false;
+  bool uses_reserve = false;
   // It is decided on an executor, and its writes may become tables.
   bool is_bulk = false;
   // No client waits for it, so it may wait for the region's next entry (deferred_commits.h).

@@ -304,6 +304,7 @@ void TxnScheduler::Propose(TaskPtr task, bool own_entry) {
   proposal.term = task->decided_in;
   proposal.deadline = task->deadline;
   proposal.epoch_version = command.view->region.version();
+  proposal.uses_reserve = command.uses_reserve;
   proposal.adds_data = command.adds_data;
   proposal.settled = std::move(task->claim);
   proposal.callback =

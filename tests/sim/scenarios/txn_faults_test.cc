@@ -58,7 +58,7 @@ TEST_F(TxnClusterTest, S26_DeposedLeaderDoesNotShowLocksThatWereRolledBack) {
   EXPECT_TRUE(Await(check).has_region_error());
 }
 
-TEST_F(TxnClusterTest, S26_FullDiskRefusesNewLocksAndLetsTransactionsEnd) {
+TEST_F(TxnClusterTest, S26_FullDiskRefusesNewValuesAndLetsTransactionsEnd) {
   const Txn committed = Begin(left_);
   const Txn rolled_back = Begin(Key("b"));
   const Txn pessimistic = Begin(Key("c"));
@@ -71,7 +71,6 @@ TEST_F(TxnClusterTest, S26_FullDiskRefusesNewLocksAndLetsTransactionsEnd) {
   }
   RunFor(seconds(3));
   EXPECT_TRUE(Ask(Leader(left_), late.Prewrite({Key("d")})).region_error().has_disk_full());
-  EXPECT_TRUE(Ask(Leader(left_), late.Lock(Key("d"))).region_error().has_disk_full());
   const Timestamp commit_ts = Now();
   EXPECT_TRUE(IsOk(Do(committed.Commit({left_}, commit_ts))));
   EXPECT_TRUE(IsOk(Do(committed.Resolve(commit_ts), left_)));

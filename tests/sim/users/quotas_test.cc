@@ -88,6 +88,15 @@ class QuotasTest : public UsersClusterTest {
     return outcome.value_or(absl::OkStatus());
   }
 
+  // As TiDB's DROP TABLE writes its job.
+  kvrpcpb::PrewriteResponse PutToFreeSpace() {
+    kvrpcpb::PrewriteRequest request = Begin(right_).OnePhase({right_});
+    kvrpcpb::Context::GetReflection()
+        ->MutableUnknownFields(request.mutable_context())
+        ->AddVarint(19, 1);
+    return As("owner", request);
+  }
+
   std::optional<ClientNode> app_;
   int sent_ = 0;
   int written_ = 0;
@@ -154,6 +163,32 @@ TEST_F(QuotasTest, ASizeIsExceededBySecondsOfWritesAndRecoversByItself) {
   RunFor(seconds(8));
   Write("a", 10);
   EXPECT_GT(RateOver(seconds(1)), 0);
+}
+
+TEST_F(QuotasTest, AFullDiskTakesWhatFreesSpace) {
+  Put(left_, "old");
+  const auto fill = [this] {
+    for (const auto& store : cluster_->stores()) {
+      store->disk().files.SetCapacity(store->disk().files.TotalBytes());
+    }
+    RunFor(seconds(3));
+  };
+  fill();
+  EXPECT_TRUE(As("owner", Begin(left_).Prewrite({left_})).region_error().has_disk_full());
+  EXPECT_TRUE(IsOk(PutToFreeSpace()));
+  // This takes the reserve too.
+  fill();
+  EXPECT_TRUE(PutToFreeSpace().region_error().has_disk_full());
+  const Txn txn = Begin(left_);
+  EXPECT_TRUE(IsOk(As("owner", txn.Lock(left_))));
+  kvrpcpb::PrewriteRequest deletion = txn.PessimisticPrewrite({left_});
+  deletion.mutable_mutations(0)->set_op(kvrpcpb::Del);
+  deletion.mutable_mutations(0)->clear_value();
+  EXPECT_TRUE(IsOk(As("owner", deletion)));
+  EXPECT_TRUE(IsOk(As("owner", txn.Commit({left_}, Now()))));
+  EXPECT_EQ(Read(left_), kAbsent);
+  EXPECT_TRUE(IsOk(As("owner", DeleteRange(right_, Key("q")))));
+  for (const auto& store : cluster_->stores()) store->disk().Heal();
 }
 
 TEST_F(QuotasTest, ReplacingValuesSpendsNoSize) {
