@@ -18,14 +18,12 @@
 #include "common/rpc/done.h"
 #include "store/format/command.h"
 #include "store/request/api_reply.h"
+#include "store/request/growth.h"
 #include "store/request/kv_dependencies.h"
 #include "store/request/request_checks.h"
 #include "tikv/kvrpcpb.pb.h"
 
 namespace flotilla::store {
-
-// May the write make the data grow? Then it needs room on the disks when it is proposed.
-enum class Growth { kShrinks, kGrows };
 
 class RequestRunner {
  public:
@@ -53,8 +51,8 @@ class RequestRunner {
   // A write of about `expected_bytes`: `build(region, command)` adds the operations and returns a
   // status; the result is proposed.
   template <typename Request, typename Response, typename BuildFunction>
-  void Write(const Request& request, Response* response, Growth growth, size_t expected_bytes,
-             rpc::Admitted call, BuildFunction build) const;
+  void Write(const Request& request, Response* response, size_t expected_bytes, rpc::Admitted call,
+             BuildFunction build) const;
 
   // Proposes a command to the region of `view`; `finish(applied)` fills in the response.
   template <typename Response, typename Finish>
@@ -143,8 +141,8 @@ void RequestRunner::ReadRange(const Request& request, Response* response, const 
 }
 
 template <typename Request, typename Response, typename BuildFunction>
-void RequestRunner::Write(const Request& request, Response* response, Growth growth,
-                          size_t expected_bytes, rpc::Admitted call, BuildFunction build) const {
+void RequestRunner::Write(const Request& request, Response* response, size_t expected_bytes,
+                          rpc::Admitted call, BuildFunction build) const {
   rpc::Done& done = call.done;
   if (!Begin(request, response, done)) return;
   const auto view = store_.reader->Admit(request.context(), Access::kWrite);
@@ -155,7 +153,7 @@ void RequestRunner::Write(const Request& request, Response* response, Growth gro
     return Reply(status, response, std::move(done));
   multiraft::Proposal proposal;
   proposal.command = std::move(command).Take();
-  proposal.adds_data = growth == Growth::kGrows;
+  proposal.adds_data = AddsData(request);
   Propose(request.context(), **view, std::move(proposal), response, std::move(call),
           [](const multiraft::Applied&) {});
 }
