@@ -11,6 +11,7 @@
 
 #include "common/backup/fence.h"
 #include "store/request/api_reply.h"
+#include "store/request/growth.h"
 #include "store/request/local_reader.h"
 #include "store/service/audited_request.h"
 #include "store/service/user_keys.h"
@@ -84,11 +85,6 @@ std::string_view FirstKeyOf(const Request& request) {
   }
 }
 
-inline bool AddsData(const kvrpcpb::Mutation& mutation) {
-  return mutation.op() == kvrpcpb::Put || mutation.op() == kvrpcpb::Insert;
-}
-inline bool AddsData(const group::v1::Mutation& mutation) { return !mutation.remove(); }
-
 template <typename Request>
 Demand DemandOf(const Request& request, const KeyCodec& codec) {
   namespace kv = kvrpcpb;
@@ -113,16 +109,17 @@ Demand DemandOf(const Request& request, const KeyCodec& codec) {
     demand.writes = demand.needs_share = true;
   } else if constexpr (std::is_same_v<Request, kv::RawCASRequest>) {
     demand.writes = demand.needs_share = true;
-    demand.needs_rate = demand.adds_data = !request.delete_();
+    demand.needs_rate = demand.adds_data = AddsData(request);
   } else if constexpr (kIsOneOf<Request, kv::RawPutRequest, kv::RawBatchPutRequest>) {
-    demand.writes = demand.needs_share = demand.needs_rate = demand.adds_data = true;
+    demand.writes = demand.needs_share = demand.needs_rate = demand.adds_data = AddsData(request);
   } else if constexpr (kIsOneOf<Request, kv::PrewriteRequest, group::v1::WriteRequest>) {
     demand.writes = demand.needs_share = true;
     for (const auto& mutation : request.mutations()) {
-      demand.adds_data |= AddsData(mutation);
       demand.destroys |= !DatabaseDroppedBy(mutation, codec).empty();
     }
-    demand.needs_rate = demand.adds_data;
+    demand.needs_rate = demand.adds_data = AddsData(request);
+    if constexpr (std::is_same_v<Request, kv::PrewriteRequest>)
+      demand.needs_rate = PutsValues(request);
   } else if constexpr (std::is_same_v<Request, kv::PessimisticLockRequest>) {
     // In a window, those that wait for a lock would keep its holder out.
     demand.writes = demand.needs_rate = true;

@@ -159,6 +159,7 @@ TEST_F(QuotasTest, ASizeIsExceededBySecondsOfWritesAndRecoversByItself) {
   deletion.mutable_mutations(0)->clear_value();
   EXPECT_TRUE(IsOk(As("owner", deletion)));
   EXPECT_TRUE(IsOk(As("owner", txn.Commit({left_}, Now()))));
+  EXPECT_TRUE(IsOk(PutToFreeSpace()));
   ASSERT_TRUE(DeleteAll().ok());
   RunFor(seconds(8));
   Write("a", 10);
