@@ -4,10 +4,9 @@
 #include <string>
 #include <tuple>
 #include <utility>
-#include <vector>
 
 #include "absl/strings/ascii.h"
-#include "common/base/checksum.h"
+#include "client/sql/file_layout.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::sql {
@@ -22,49 +21,12 @@ constexpr std::chrono::milliseconds kQueueWait{2000};
 // counter, and keeps its cache if that is the same.
 constexpr uint64_t kFormatVersionsOffset = 18;
 constexpr uint64_t kChangeCounterOffset = 24;
-constexpr uint64_t kPageSizeOffset = 16;
 constexpr uint64_t kSchemaCookieOffset = 40;
-constexpr size_t kFileHeaderBytes = 100;
 constexpr std::string_view kWithoutWal = "\1\1";
 
 absl::Status Replaced() {
   return absl::FailedPreconditionError(
       "it was dropped or replaced by an import or a restore: open it again");
-}
-
-uint32_t NumberAt(std::string_view bytes, size_t offset, size_t width) {
-  uint32_t number = 0;
-  for (const char byte : bytes.substr(std::min(offset, bytes.size()), width)) {
-    number = number << 8 | static_cast<uint8_t>(byte);
-  }
-  return number;
-}
-
-// A hash of the leaves of the table sqlite_schema, whose root is page 1
-// (https://www.sqlite.org/fileformat.html#b_tree_pages). SQLite reports a damaged tree itself.
-absl::StatusOr<uint64_t> HashOfSchema(Draft& draft, std::string_view header) {
-  constexpr char kInteriorPage = 5;
-  constexpr size_t kRightChildOffset = 8, kCellsOffset = 12, kCellCountOffset = 3;
-  const uint32_t size = NumberAt(header, kPageSizeOffset, 2);
-  std::string page(size == 1 ? 65536 : std::max<uint32_t>(size, 512), '\0');
-  uint64_t hash = 0;
-  std::vector<uint64_t> numbers = {1};
-  for (uint64_t left = draft.file_bytes() / page.size(); !numbers.empty() && left > 0; --left) {
-    const uint64_t number = std::max<uint64_t>(numbers.back(), 1);
-    numbers.pop_back();
-    RETURN_IF_ERROR(draft.Read((number - 1) * page.size(), page));
-    const size_t start = number == 1 ? kFileHeaderBytes : 0;
-    if (page[start] != kInteriorPage) {
-      hash += Xxh3(std::string_view(page).substr(start));
-      continue;
-    }
-    numbers.push_back(NumberAt(page, start + kRightChildOffset, 4));
-    const size_t cells = std::min<size_t>(NumberAt(page, start + kCellCountOffset, 2), left);
-    for (size_t i = 0; i < cells && numbers.size() < left; ++i) {
-      numbers.push_back(NumberAt(page, NumberAt(page, start + kCellsOffset + 2 * i, 2), 4));
-    }
-  }
-  return hash;
 }
 
 }  // namespace

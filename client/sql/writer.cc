@@ -6,6 +6,8 @@
 #include <utility>
 #include <vector>
 
+#include "client/sdk/txn/engine.h"
+#include "client/sql/file_layout.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::sql {
@@ -77,6 +79,8 @@ absl::StatusOr<Head> Writer::Commit(Draft& draft) {
   if (kept.pages.empty() && kept.cut_at == kMaxPages && kept.file_bytes == head.file_bytes) {
     return head;
   }
+  ASSIGN_OR_RETURN(const bool frees_space, FreesSpace(draft));
+  if (frees_space) txn_->handle()->session->SetFreesSpace();
   const uint64_t id = database_->NewId();
   // Patches cannot express that pages were cut off.
   if (!head.exists() || kept.cut_at < PagesOf(head.file_bytes) ||
@@ -166,6 +170,8 @@ absl::StatusOr<client::Timestamp> Writer::Settle(const Head& head, const Head& n
   std::optional<bool> is_committed;
   client::Timestamp read_at = 0;
   const absl::Status status = client_.Run([&](client::Transaction& txn) -> absl::Status {
+    // The commit may have been one that a full disk accepts.
+    txn.handle()->session->SetFreesSpace();
     is_committed.reset();
     read_at = txn.start_ts();
     ASSIGN_OR_RETURN(const Head now, database_->ReadHead(txn));

@@ -47,6 +47,10 @@ class Prewriter final : public TxnFanout<&methods::kKvPrewrite> {
     request.clear_for_update_ts_constraints();
     request.clear_secondaries();
     for (size_t i = part.begin(); i < part.end(); ++i) AddMutation(*plan_.items[i], request);
+    if (txn_.frees_space)
+      kvrpcpb::Context::GetReflection()
+          ->MutableUnknownFields(request.mutable_context())
+          ->AddVarint(19, 1);
     request.set_primary_lock(txn_.primary);
     request.set_start_version(txn_.start_ts);
     request.set_lock_ttl(txn_.LockTtlMs(services().Now()));

@@ -111,6 +111,8 @@ struct TxnIdentity {
   TxnOptions options{};
   // The primary key, as a request key. It is empty before the first lock, and then never changes.
   std::string primary{};
+  // A full disk or a spent quota is to accept its values.
+  bool frees_space = false;
 };
 
 }  // namespace flotilla::client::txn

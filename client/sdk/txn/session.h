@@ -52,6 +52,9 @@ class Session : public std::enable_shared_from_this<Session> {
   const TxnOptions& options() const { return txn_.options; }
   const Attempt& attempt() const { return attempt_; }
 
+  // REQUIRES: no call is in flight.
+  void SetFreesSpace() { txn_.frees_space = true; }
+
   // Without a `value` it deletes the key.
   absl::Status Write(std::string key, std::optional<std::string> value, bool is_insert);
   // Without a `value` the key must not exist.

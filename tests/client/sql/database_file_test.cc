@@ -290,5 +290,28 @@ TEST_F(DatabaseFileTest, LostOrOverwrittenKeysAreReported) {
   EXPECT_THAT(Rows(), HasSubstr("head is damaged"));
 }
 
+TEST_F(DatabaseFileTest, OnlyCommitsThatFreeSpaceMayUseTheReserve) {
+  const auto frees = [this](const std::string& sql) {
+    EXPECT_EQ(A(sql), "");
+    kvrpcpb::Context context;
+    world_.Do([&](TxnWorld& world) {
+      context = world.Sent<kvrpcpb::PrewriteRequest>().back().context();
+    });
+    return !kvrpcpb::Context::GetReflection()->GetUnknownFields(context).empty();
+  };
+  for (const std::string size : {"512", "4096", "16384"}) {
+    SCOPED_TRACE(size);
+    ASSERT_EQ(A("PRAGMA page_size = " + size + "; VACUUM"), "");
+    EXPECT_FALSE(frees(Fill(100)));
+    EXPECT_FALSE(frees("INSERT INTO t VALUES (1)"));
+    EXPECT_FALSE(frees("UPDATE t SET x = 2 WHERE x = 1"));
+    EXPECT_TRUE(frees("DELETE FROM t WHERE x = 2"));
+    EXPECT_TRUE(frees("DELETE FROM t WHERE rowid > 50"));
+    EXPECT_TRUE(frees("DROP TABLE t"));
+    EXPECT_FALSE(frees("CREATE TABLE t(x)"));
+    EXPECT_TRUE(frees("VACUUM"));
+  }
+}
+
 }  // namespace
 }  // namespace flotilla::sql::testing
