@@ -1,8 +1,7 @@
-# One library of everything but main: the folders of a store are one floor. snapshot/, tidb/ and txn/
-# have their own.
-if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/snapshot/CMakeLists.txt)
-  add_subdirectory(snapshot)
-endif()
+# One library of everything but main: the folders of a store are one floor. admission/, snapshot/, tidb/
+# and txn/ have their own.
+add_subdirectory(admission)
+add_subdirectory(snapshot)
 add_subdirectory(tidb)
 add_subdirectory(txn)
 set(store_sources)

@@ -8,8 +8,8 @@
 #include <utility>
 
 #include "common/engine/scrubber.h"
+#include "store/admission/pacer.h"
 #include "store/live_options.h"
-#include "store/snapshot/pacer.h"
 
 namespace flotilla::store {
 

@@ -29,15 +29,15 @@
 #include "common/tls/guard.h"
 #include "common/transport/grpc_transport.h"
 #include "common/transport/raft_receiver.h"
+#include "store/admission/client_latency.h"
+#include "store/admission/pacer.h"
 #include "store/bootstrap.h"
 #include "store/core_options.h"
 #include "store/file_writer.h"
 #include "store/paced_scrub.h"
 #include "store/pd_address_book.h"
 #include "store/service/inspection_api.h"
-#include "store/snapshot/client_latency.h"
 #include "store/snapshot/grpc_snapshot.h"
-#include "store/snapshot/pacer.h"
 #include "store/store_core.h"
 
 namespace flotilla::store {

@@ -18,8 +18,8 @@
 #include "common/env/inbox.h"
 #include "common/env/stage.h"
 #include "common/metrics/registry.h"
+#include "store/admission/pacer.h"
 #include "store/range/range_job.h"
-#include "store/snapshot/pacer.h"
 
 namespace flotilla::store {
 

@@ -19,9 +19,9 @@
 #include "common/env/log_window.h"
 #include "common/env/stage.h"
 #include "common/metrics/registry.h"
+#include "store/admission/pacer.h"
 #include "store/request/read_executor.h"
 #include "store/request/read_queue.h"
-#include "store/snapshot/pacer.h"
 
 namespace flotilla::store {
 

@@ -19,7 +19,7 @@
 #include "common/env/clock.h"
 #include "common/env/file_system.h"
 #include "common/metrics/registry.h"
-#include "store/snapshot/pacer.h"
+#include "store/admission/pacer.h"
 #include "store/snapshot/registry.h"
 
 namespace flotilla::store {

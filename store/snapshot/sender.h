@@ -21,7 +21,7 @@
 #include "common/env/stage.h"
 #include "common/metrics/registry.h"
 #include "common/net/envelope.h"
-#include "store/snapshot/pacer.h"
+#include "store/admission/pacer.h"
 #include "store/snapshot/registry.h"
 #include "store/snapshot/stream.h"
 

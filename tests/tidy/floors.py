@@ -21,8 +21,9 @@ FLOOR_OF = dict(FLOORS)
 # The folders inside store/, pd/ and client/, from the lowest layer up. What lies directly in store/ or pd/ assembles
 # them and is above all.
 LAYERS = {
-    "store": ["format snapshot tidb", "txn", "region", "concurrency operation range", "split", "request tenant", "scheduler",
-              "kv peer resolve", "coprocessor", "backup consistency expiry feed gc heartbeat import query quorum_loss service"],
+    "store": ["admission", "format snapshot tidb", "txn", "region", "concurrency operation range", "split tenant", "request",
+              "scheduler", "kv peer resolve", "coprocessor",
+              "backup consistency expiry feed gc heartbeat import query quorum_loss service"],
     "pd": ["id keyspace tso", "cluster gc", "schedule", "meta", "leader", "member", "api founding recovery", "etcd",
            "http service"],
     "client": ["sdk", "example feed query sql toolkit", "backup web", "cli"],

@@ -4,9 +4,9 @@
 #include "common/base/units.h"
 #include "common/env/process.h"
 #include "common/metrics/registry.h"
-#include "store/snapshot/client_latency.h"
-#include "store/snapshot/pacer.h"
-#include "store/snapshot/rate_limit.h"
+#include "store/admission/client_latency.h"
+#include "store/admission/pacer.h"
+#include "store/admission/rate_limit.h"
 
 namespace flotilla::store {
 namespace {

@@ -7,8 +7,8 @@
 #include "common/base/checksum.h"
 #include "common/base/coding.h"
 #include "common/env/random.h"
+#include "store/admission/pacer.h"
 #include "store/snapshot/installer.h"
-#include "store/snapshot/pacer.h"
 #include "tests/store/snapshot/snapshot_fixture.h"
 
 namespace flotilla::store {

@@ -1,4 +1,4 @@
-#include "store/snapshot/pacer.h"
+#include "store/admission/pacer.h"
 
 #include "common/env/process.h"
 

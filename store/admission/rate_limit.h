@@ -1,6 +1,6 @@
 // A token bucket that limits bytes per second. Not thread-safe.
-#ifndef FLOTILLA_STORE_SNAPSHOT_RATE_LIMIT_H_
-#define FLOTILLA_STORE_SNAPSHOT_RATE_LIMIT_H_
+#ifndef FLOTILLA_STORE_ADMISSION_RATE_LIMIT_H_
+#define FLOTILLA_STORE_ADMISSION_RATE_LIMIT_H_
 
 #include <algorithm>
 #include <chrono>
@@ -39,4 +39,4 @@ class RateLimit {
 
 }  // namespace flotilla::store
 
-#endif  // FLOTILLA_STORE_SNAPSHOT_RATE_LIMIT_H_
+#endif  // FLOTILLA_STORE_ADMISSION_RATE_LIMIT_H_

@@ -1,4 +1,4 @@
-#include "store/snapshot/client_latency.h"
+#include "store/admission/client_latency.h"
 
 #include <algorithm>
 #include <cmath>

@@ -3,8 +3,8 @@
 // until then.
 //
 // Not thread-safe.
-#ifndef FLOTILLA_STORE_SNAPSHOT_PACER_H_
-#define FLOTILLA_STORE_SNAPSHOT_PACER_H_
+#ifndef FLOTILLA_STORE_ADMISSION_PACER_H_
+#define FLOTILLA_STORE_ADMISSION_PACER_H_
 
 #include <algorithm>
 #include <cstdint>
@@ -15,7 +15,7 @@
 #include "common/base/mutex.h"
 #include "common/base/units.h"
 #include "common/env/clock.h"
-#include "store/snapshot/rate_limit.h"
+#include "store/admission/rate_limit.h"
 
 namespace flotilla::store {
 
@@ -149,4 +149,4 @@ class WorkPace {
 
 }  // namespace flotilla::store
 
-#endif  // FLOTILLA_STORE_SNAPSHOT_PACER_H_
+#endif  // FLOTILLA_STORE_ADMISSION_PACER_H_

@@ -6,8 +6,8 @@
 // earlier bulk load does not count as usual.
 //
 // Thread-safe.
-#ifndef FLOTILLA_STORE_SNAPSHOT_CLIENT_LATENCY_H_
-#define FLOTILLA_STORE_SNAPSHOT_CLIENT_LATENCY_H_
+#ifndef FLOTILLA_STORE_ADMISSION_CLIENT_LATENCY_H_
+#define FLOTILLA_STORE_ADMISSION_CLIENT_LATENCY_H_
 
 #include <cstdint>
 #include <optional>
@@ -65,4 +65,4 @@ class ClientLatency final : public env::Stage {
 
 }  // namespace flotilla::store
 
-#endif  // FLOTILLA_STORE_SNAPSHOT_CLIENT_LATENCY_H_
+#endif  // FLOTILLA_STORE_ADMISSION_CLIENT_LATENCY_H_
