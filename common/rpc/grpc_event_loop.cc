@@ -29,6 +29,9 @@ namespace {
 
 // Three times the share of a thread at 0.
 constexpr int kNice = -5;
+// After a completion, gRPC's next poll returns without looking at the sockets, and each further
+// one reads only one of them. So many empty polls in a row precede a turn.
+constexpr int kPollsBeforeTurn = 4;
 
 }  // namespace
 
@@ -170,6 +173,12 @@ void GrpcEventLoop::RunDueTimers() {
 }
 
 void GrpcEventLoop::Pause() {
+  for (size_t served = 0; !pause_.turns.empty();) {
+    const size_t requests = pause_.turns.next_cost();
+    if (served > 0 && served + requests > kRequestsOfTurn) break;
+    served += requests;
+    pause_.turns.Pop()();
+  }
   running_.swap(pause_.tasks);
   for (Task& task : running_) std::move(task)();
   running_.clear();
@@ -180,7 +189,7 @@ void GrpcEventLoop::MaybeShutDown() {
   MutexLock lock(mutex_);
   if (shut_down_ || !posted_.empty() || !timers_.waiting.empty() || first_operation_ != nullptr)
     return;
-  if (!pause_.tasks.empty()) return;
+  if (!pause_.tasks.empty() || !pause_.turns.empty()) return;
   shut_down_ = true;
   queue_->Shutdown();
 }
@@ -197,6 +206,7 @@ void GrpcEventLoop::TakePriority() {
 
 void GrpcEventLoop::Run() {
   int events_first = 0;
+  int empty_polls = 0;
   while (true) {
     if (has_posted_.load()) RunPosted();
     if (!timers_.waiting.empty()) RunDueTimers();
@@ -230,8 +240,9 @@ void GrpcEventLoop::Run() {
     if (next == grpc::CompletionQueue::SHUTDOWN) return;
     if (next == grpc::CompletionQueue::GOT_EVENT) {
       Completion::Complete(tag, ok);
-    } else {
-      events_first = 0;
+      empty_polls = 0;
+    } else if (pause_.turns.empty() || ++empty_polls >= kPollsBeforeTurn) {
+      events_first = empty_polls = 0;
       Pause();
       if (std::exchange(pause_.gathers, false)) poll(nullptr, 0, kGatherTime.count());
     }

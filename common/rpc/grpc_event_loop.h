@@ -83,6 +83,10 @@ class GrpcEventLoop final : public EventLoop {
   // Runs `task` before the loop waits the next time, or after kMaxEventsFirst events: when what is
   // here already was looked at. Loop thread only.
   void RunBeforeWaiting(Task task) { pause_.tasks.push_back(std::move(task)); }
+  // See StreamControl::AwaitTurn.
+  void RunInTurn(env::Flow flow, size_t requests, Task task) {
+    pause_.turns.Push(flow, requests, std::move(task));
+  }
   // Requests are being refused: what comes next is left to gather for kGatherTime. Each look at the
   // network costs about as much as a refusal does, and the more it finds the less it costs. Loop
   // thread only.
@@ -149,8 +153,9 @@ class GrpcEventLoop final : public EventLoop {
   // What happens before the loop waits the next time.
   struct {
     std::vector<Task> tasks;
+    env::FairQueue<Task> turns{/*credit=*/32 * kRequestsOfTurn};
     bool gathers = false;
-    bool empty() const { return tasks.empty() && !gathers; }
+    bool empty() const { return tasks.empty() && turns.empty() && !gathers; }
   } pause_;
   struct {
     std::set<Timer> waiting;

@@ -42,6 +42,9 @@ class ServerStream final : public StreamControl, public std::enable_shared_from_
   void Wake() override;
   void Close(absl::Status status) override;
   void Gather() override { loop_->Gather(); }
+  void AwaitTurn(env::Flow flow, size_t requests, EventLoop::Task turn) override {
+    loop_->RunInTurn(flow, requests, std::move(turn));
+  }
   std::string peer() const override { return peer_; }
   auth::CallerPtr caller() const override { return client_.caller; }
   std::string Metadata(std::string_view key) const override;

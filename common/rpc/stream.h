@@ -16,8 +16,10 @@
 #include <string>
 #include <string_view>
 
+#include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "absl/strings/str_replace.h"
+#include "common/env/fair_queue.h"
 
 namespace flotilla::auth {
 struct Caller;
@@ -30,6 +32,9 @@ inline std::string AddressIn(const std::string& peer) {
   return absl::StrReplaceAll(peer.substr(peer.find(':') + 1), {{"%5B", "["}, {"%5D", "]"}});
 }
 
+// A loop serves about so many requests that take turns before it looks at the network again.
+inline constexpr size_t kRequestsOfTurn = 256;
+
 class StreamControl {
  public:
   virtual ~StreamControl() = default;
@@ -41,6 +46,12 @@ class StreamControl {
   // The handler refuses what it was just given, and will refuse more: what comes next may be left
   // to gather for a moment. Loop thread only.
   virtual void Gather() {}
+  // Runs `turn`, which serves so many requests of `flow`, in a fair order with the turns of the
+  // loop's other streams. Loop thread only.
+  virtual void AwaitTurn(env::Flow /*flow*/, size_t /*requests*/,
+                         absl::AnyInvocable<void() &&> turn) {
+    std::move(turn)();
+  }
   // The address of the other end, for logs.
   virtual std::string peer() const = 0;
   // These two are for a server's handler, on the loop thread. The client has the rights that hold

@@ -48,6 +48,9 @@ void StreamEnd::Wake() {
   });
 }
 
+// Turns take no virtual time, so their order does not matter.
+void StreamEnd::AwaitTurn(env::Flow, size_t, Fabric::Task turn) { loop_->Post(std::move(turn)); }
+
 void StreamEnd::Close(absl::Status status) {
   if (!close_with_.has_value()) close_with_ = std::move(status);
   Wake();

@@ -40,6 +40,7 @@ class StreamEnd final : public rpc::StreamControl, public std::enable_shared_fro
   void StandStill() { stands_still_ = true; }
 
   void Wake() override;
+  void AwaitTurn(env::Flow flow, size_t requests, Fabric::Task turn) override;
   void Close(absl::Status status) override;
   std::string peer() const override { return peer_; }
   std::shared_ptr<const auth::Caller> caller() const override;
