@@ -1,52 +1,65 @@
 #!/usr/bin/env python3
 """Measures what teams do to each other, how exactly quotas hold, and what checks of grants cost.
 
-usage: tests/bench/teams.py [FOLDER] [--only ROW ...] [--seconds N] [--store-flag FLAG ...]
+usage: tests/bench/teams.py [FOLDER] [--beside FOLDER] [--only ROW ...] [--seconds N] [--store-flag FLAG ...]
 
 FOLDER has the programs. docs/operating/benchmarks.md describes the method.
 """
 from __future__ import annotations
 
 import argparse
+import contextlib
 import itertools
 import json
 import os
 import pathlib
-import socket
-import ssl
 import statistics
 import subprocess
 import sys
+import tempfile
 from typing import Any, Iterator
 
 sys.dont_write_bytecode = True
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 from harness import PROGRAMS, Cluster, await_that, stop_on_sigterm  # noqa: E402
+from harness.grpc import Connection  # noqa: E402
 from processes import threads_of, usage_of  # noqa: E402
 
-WARM_UP = 3
 USERS, GRANTS_EACH = 1000, 10
+# The store's syncs take 2 to 30 ms, as on a busy network disk.
+SLOW_SYNCS = "#include <stdlib.h>\n#include <unistd.h>\nint fdatasync(int file) { return usleep(2000 + random() % 28000); }\n"
 
 
 class Scene(Cluster):
-    """The keyspaces a and b have three regions each, whose leaders are spread evenly."""
+    """It begins with the keyspace a. Each has so many regions. The leaders of the first ones are spread evenly."""
 
-    def __init__(self, options: argparse.Namespace, *flags: str, tls: bool = False, stores: int = 3) -> None:
-        super().__init__(stores=stores, tls=tls, programs=options.folder,
-                         flags=[f"--store-flag={flag}" for flag in (*options.store_flag, *flags)])
-        self.seconds = options.seconds
+    def __init__(self, options: argparse.Namespace, regions: int = 3, **more: Any) -> None:
+        super().__init__(flags=[f"--store-flag={flag}" for flag in options.store_flag],
+                         **{"stores": 3, "programs": options.folder} | more)
+        self.regions = regions
+        self.seconds, self.warm_up = options.seconds, options.warm_up
         self.cores = sorted(os.sched_getaffinity(0))
 
     def prepare(self) -> None:
         for scheduler in "balance-leader", "hot-region":
             self.cli("scheduler", "pause", scheduler)
-        for keyspace in "ab":
-            self.cli("keyspace", "create", keyspace)
-            self.cli("--keyspace", keyspace, "bench", "--workload", "load")
-            self.cli("--keyspace", keyspace, "region", "split", f"bench/{3333:012}", f"bench/{6666:012}")
-            regions = self.cli("--keyspace", keyspace, "region", "list")["regions"]
-            for region, store in zip(regions, self.stores_by_id()):
-                self.cli("region", "transfer-leader", region["id"], store)
+        self.add_keyspace("a")
+
+    def add_keyspace(self, keyspace: str) -> None:
+        self.cli("keyspace", "create", keyspace)
+        self.cli("--keyspace", keyspace, "bench", "--workload", "load")
+        if self.regions > 1:
+            self.cli("--keyspace", keyspace, "region", "split",
+                     *(f"bench/{10_000 * i // self.regions:012}" for i in range(1, self.regions)))
+        regions = self.cli("--keyspace", keyspace, "region", "list")["regions"]
+        for region, store in zip(regions, self.stores_by_id()):
+            self.cli("region", "transfer-leader", region["id"], store)
+
+    def __enter__(self) -> Scene:
+        super().__enter__()
+        if len(self.stores) == 1:
+            self.keep_apart()
+        return self
 
     def keep_apart(self) -> None:
         """Gives the stores the first core, and the clients the others."""
@@ -57,10 +70,16 @@ class Scene(Cluster):
         self.cores = others
 
     def begin(self, keyspace: str, workload: str, in_flight: int, *more: object, **options: Any) -> subprocess.Popen[bytes]:
+        def place() -> None:
+            os.sched_setaffinity(0, self.cores)
+            # Otherwise a light client would measure how long it waits for the core that it shares with a flood's.
+            if in_flight >= 1024 and len(self.stores) == 1:
+                os.sched_setscheduler(0, os.SCHED_IDLE, os.sched_param(0))
+
         return self.spawn("--json", "--keyspace", keyspace, "bench", "--workload", workload, "--concurrency", in_flight, "--keep",
-                          "--warm-up", WARM_UP, *more, *["--no-load"] * (workload != "write"),
+                          "--warm-up", self.warm_up, *more, *["--no-load"] * (workload != "write"),
                           *["--duration", self.seconds] * ("--duration" not in more), stdout=subprocess.PIPE,
-                          preexec_fn=lambda: os.sched_setaffinity(0, self.cores), **options)
+                          preexec_fn=place, **options)
 
 
 def results(*clients: subprocess.Popen[bytes]) -> list[dict[str, float]]:
@@ -68,31 +87,49 @@ def results(*clients: subprocess.Popen[bytes]) -> list[dict[str, float]]:
     return [one | {"rate": one["operations"] / one["seconds"]} for one in found]
 
 
-def compete(scene: Scene, workload: str, has_shares: bool) -> Iterator[str]:
-    light = "a", workload, 4, "--rate", 400
-    alone, = results(scene.begin(*light))
-    # A neighbour with so few requests never waits for its window, so it shows what no window can prevent.
-    for in_flight in [4096] if has_shares else [4096, 8]:
-        beside, flood = results(scene.begin(*light), scene.begin("b", workload, in_flight))
-        yield (f"beside {in_flight:,} in flight ({flood['rate']:,.0f}/s), the light user's p99 goes from "
-               f"{alone['p99_us']:,.0f} to {beside['p99_us']:,.0f} us")
-    small, large = results(scene.begin("a", workload, 1024), scene.begin("b", workload, 8192))
-    both = small["rate"] + large["rate"]
-    yield f"1,024 in flight beside 8,192 get {small['rate'] / both:.1%} of {both:,.0f}/s"
+def compete(scene: Scene) -> Iterator[tuple[str, str]]:
+    """A store stays shared for minutes, so all that needs one keyspace comes first."""
+    def steady(*others: subprocess.Popen[bytes]) -> float:
+        reads = scene.begin("a", "read", 512, "--rate", 1000)
+        return results(reads, scene.begin("a", "write", 512, "--rate", 1000), *others)[0]["p99_us"] / 1000
+
+    alone = {}
+    for workload in "read", "write":
+        stores = [store.pid for store in scene.stores]
+        before = usage_of(stores)
+        alone[workload] = rate = results(scene.begin("a", workload, 4096))[0]["rate"]
+        cost = usage_of(stores).since(before).cpu_seconds / (scene.seconds + scene.warm_up) / rate
+        yield f"{workload}s of one keyspace", f"{rate:,.0f}/s, {cost * 1e6:.2f} us of CPU"
+    quiet = steady()
+    scene.add_keyspace("b")
+    disturbed = steady(scene.begin("b", "write", 1, "--rate", 5))
+    yield "p99 of reads: alone, beside a quiet neighbour", f"{quiet:.2f}, {disturbed:.2f} ms"
+    for workload in "read", "write":
+        light, flood = results(scene.begin("b", workload, 64, "--rate", 400), scene.begin("a", workload, 4096))
+        yield (f"{workload}s: a flood's rate, the light user's p99",
+               f"{flood['rate'] / alone[workload]:.2f}, {light['p99_us'] / 1000:.1f} ms")
+        small, large = results(scene.begin("a", workload, 1024), scene.begin("b", workload, 8192))
+        both = small["rate"] + large["rate"]
+        yield f"{workload}s: 1,024 in flight beside 8,192", f"{small['rate'] / both:.0%} of {both:,.0f}/s"
 
 
 def neighbours(options: argparse.Namespace) -> Iterator[str]:
-    for stores, has_shares in itertools.product((1, 3), (True, False)):
-        with Scene(options, *["--admission.shared-delay=0"] * (not has_shares), stores=stores) as scene:
-            if stores == 1:
-                scene.keep_apart()
-            for workload in "write", "read":
-                title = f"{stores} stores, {'with' if has_shares else 'without'} shares, {workload}s"
-                yield from (f"{title}: {line}" for line in compete(scene, workload, has_shares))
+    for stores, regions, disk in itertools.product(options.stores, options.regions, options.disks):
+        with contextlib.ExitStack() as stack:
+            variables = {}
+            if disk == "slow":
+                variables["LD_PRELOAD"] = library = stack.enter_context(tempfile.TemporaryDirectory()) + "/disk.so"
+                subprocess.run(["cc", "-shared", "-fPIC", "-o", library, "-xc", "-"], input=SLOW_SYNCS, text=True, check=True)
+            scenes = [stack.enter_context(Scene(options, regions, stores=stores, variables=variables, programs=programs))
+                      for programs in (options.folder, *options.beside)]
+            yield f"{stores} stores, {regions} regions, {disk} disk"
+            for pair in zip(*map(compete, scenes)):
+                yield f"  {pair[0][0]:50}" + "".join(f"{figure:>30}" for _, figure in pair)
 
 
 def quotas(options: argparse.Namespace) -> Iterator[str]:
     with Scene(options) as scene:
+        scene.add_keyspace("b")
         scene.cli("quota", "set", "a", "--requests", "5000/s")
         for distribution in "uniform", "zipfian":
             limited, = results(scene.begin("a", "mixed", 256, "--distribution", distribution))
@@ -115,36 +152,6 @@ def field(number: int, value: bytes | int) -> bytes:
     return varint(number << 3 | 2) + varint(len(value)) + value
 
 
-def call_pd(scene: Scene, method: str, requests: list[bytes]) -> None:
-    """Speaks HTTP/2 itself: over TLS curl also offers HTTP/1.1, and so gets PD's pages."""
-    data, headers, settings, ping, window_update = 0, 1, 4, 6, 8
-
-    def frame(kind: int, flags: int, stream: int, payload: bytes = b"") -> bytes:
-        return len(payload).to_bytes(3, "big") + bytes([kind, flags]) + stream.to_bytes(4, "big") + payload
-
-    context = ssl.create_default_context(cafile=scene.environment["FLOTILLA_CA"])
-    context.load_cert_chain(scene.environment["FLOTILLA_CERT"], scene.environment["FLOTILLA_KEY"])
-    context.set_alpn_protocols(["h2"])
-    fields = {":method": "POST", ":scheme": "https", ":path": method, ":authority": scene.pd, "te": "trailers",
-              "content-type": "application/grpc"}
-    block = "".join(f"\0{len(name):c}{name}{len(value):c}{value}" for name, value in fields.items()).encode()
-    host, port = scene.pd.split(":")
-    with context.wrap_socket(socket.create_connection((host, int(port))), server_hostname=host) as connection:
-        answers = connection.makefile("rb")
-        connection.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(settings, 0, 0) +
-                           frame(window_update, 0, 0, (1 << 30).to_bytes(4, "big")))
-        for stream, request in zip(itertools.count(1, 2), requests):
-            message = len(request).to_bytes(5, "big") + request
-            connection.sendall(frame(headers, 4, stream, block) + frame(data, 1, stream, message))
-            while True:
-                head = answers.read(9)
-                payload, kind, ends = answers.read(int.from_bytes(head[:3], "big")), head[3], head[4] & 1
-                if kind in (settings, ping) and not ends:
-                    connection.sendall(frame(kind, 1, 0, payload * (kind == ping)))
-                if kind == headers and ends:
-                    break
-
-
 def add_users(scene: Scene) -> None:
     """Not with the command, because `flotilla grant` waits for the stores each time."""
     changes = []
@@ -153,7 +160,9 @@ def add_users(scene: Scene) -> None:
         changes += [name + field(6, field(1, field(1, b"a") + field(3, b"%d/" % part)) + field(2, 2))
                     for part in range(GRANTS_EACH)]
     header = field(1, field(1, scene.cli("status", code=None)["cluster_id"]))
-    call_pd(scene, "/flotilla.auth.v1.Auth/Change", [header + field(2, change) for change in changes])
+    with Connection(scene.pds[0].port, scene.environment) as pd:
+        for change in changes:
+            pd.call("flotilla.auth.v1.Auth/Change", header + field(2, change))
     assert len(scene.cli("access", "show")["grants"]) == USERS * GRANTS_EACH
 
 
@@ -169,7 +178,7 @@ def checks(options: argparse.Namespace) -> Iterator[str]:
             stores = [store.pid for store in scene.stores]
             before = usage_of(stores)
             rate = results(scene.begin("a", workload, 256, env=scene.environment | variables))[0]["rate"]
-            return rate, usage_of(stores).since(before).cpu_seconds / (scene.seconds + WARM_UP) / rate
+            return rate, usage_of(stores).since(before).cpu_seconds / (scene.seconds + scene.warm_up) / rate
 
         for workload in "read", "write":
             pairs = [(run(workload, {}), run(workload, user)) for _ in range(options.pairs)]
@@ -186,6 +195,11 @@ def main() -> None:
     parser.add_argument("folder", type=pathlib.Path, nargs="?", default=PROGRAMS)
     parser.add_argument("--only", nargs="+", choices=ROWS, default=list(ROWS))
     parser.add_argument("--seconds", type=float, default=10, help="of each measurement; default: %(default)s")
+    parser.add_argument("--warm-up", type=float, default=3, help="seconds before each measurement; default: %(default)s")
+    parser.add_argument("--beside", type=pathlib.Path, nargs=1, default=[], help="other programs for the row neighbours")
+    parser.add_argument("--stores", type=int, nargs="+", default=[1, 3])
+    parser.add_argument("--regions", type=int, nargs="+", default=[1, 256])
+    parser.add_argument("--disks", nargs="+", choices=["own", "slow"], default=["own", "slow"])
     parser.add_argument("--pairs", type=int, default=5, help="of the row checks; default: %(default)s")
     parser.add_argument("--store-flag", action="append", default=[])
     options = parser.parse_args()
