@@ -43,7 +43,6 @@ rpc::ServerOptions ServerOptionsOf(const PdConfig& config, const tls::Guard& gua
   options.listen_address = config.listen;
   options.name = "pd";
   options.further_loops = loops.all();
-  options.spread_methods = {"pdpb.PD/Tso"};
   options.guard = guard;
   options.slow_after = config.log.slow_requests;
   options.max_receive_bytes = kMaxMetadataBytes;

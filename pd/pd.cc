@@ -374,7 +374,8 @@ absl::Status Pd::Impl::StartServer() {
   http_.debug->Bind(*server_);
   OpenRecovery();
   entry_.recovery->Bind(*server_);
-  server_->AddStream("flotilla.raft.v1.RaftTransport/Exchange", receiver_->acceptor());
+  server_->AddStream({"flotilla.raft.v1.RaftTransport/Exchange", auth::kPdMembers},
+                     receiver_->acceptor());
   RETURN_IF_ERROR(server_->Start());
   loop_.Start();
   further_loops_.Start();

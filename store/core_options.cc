@@ -68,6 +68,9 @@ WriteLimits WriteLimitsOf(const StoreConfig& config, const multiraft::HostConfig
   }
   limits.max_bytes = std::max(max, limits.min_bytes);
   limits.max_waiting_bytes = std::min(limits.max_waiting_bytes, config.admission.max_bytes);
+  limits.max_waiting_bytes_of_flow =
+      std::min(limits.max_waiting_bytes_of_flow, config.admission.max_bytes / 8 * 3);
+  limits.max_waiting_of_flow = config.admission.max_requests / 8 * 3;
   return limits;
 }
 
@@ -119,12 +122,8 @@ rpc::ServerOptions ServerOptionsOf(const StoreConfig& config, const tls::Guard& 
   options.listen_address = config.listen;
   options.name = "store";
   options.further_loops = loops.all();
-  options.spread_methods = {"tikvpb.Tikv/",        "flotilla.raft.v1.RaftTransport/",
-                            "flotilla.group.v1.",  "flotilla.dataset.v1.",
-                            "flotilla.backup.v1.", "flotilla.query.v1."};
   options.guard = guard;
   options.users = users;
-  options.in_flight = in_flight;
   options.slow_after = config.live.slow_requests;
   options.max_connections = rpc::FitConnections(
       config.server.max_connections,

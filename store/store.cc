@@ -184,8 +184,7 @@ void Store::Impl::KeepCopyOfPd(const StoreIdentity& identity) {
 }
 
 absl::Status Store::Impl::OpenEngines() {
-  storage_.client_latency =
-      std::make_unique<ClientLatency>(LatenciesOfClients(base_.metrics), &base_.clock);
+  storage_.client_latency = std::make_unique<ClientLatency>(&base_.clock);
   storage_.export_pace = std::make_unique<WorkPace>(
       Pacer(WorkPace::kMaxExportedPerSecond, storage_.AreClientsWell()), &base_.clock);
   storage_.check_pace = std::make_unique<WorkPace>(
@@ -271,6 +270,7 @@ absl::Status Store::Impl::OpenCore() {
       [this] { return core_->cluster_version().Has(features::kTableFormat6); },
       kCachesBeforePartitions * config_.storage.block_cache_bytes));
   exchange_->scheduler.Add(storage_.log_engine.get());
+  storage_.client_latency->Watch(core_->LatenciesOfClients());
   exchange_->scheduler.Add(storage_.client_latency.get());
   RETURN_IF_ERROR(AddKeeper());
   serving_ = std::make_unique<Serving>(config_, base_, core_.get());
@@ -320,7 +320,9 @@ absl::Status Store::Impl::Serve() {
   AddDebugService();
   core_->Bind(serving_->server);
   serving_->inspection.Bind(serving_->server);
-  serving_->server.AddStream("flotilla.raft.v1.RaftTransport/Exchange",
+  serving_->server.AddStream({.name = "flotilla.raft.v1.RaftTransport/Exchange",
+                              .callers = auth::kStores,
+                              .is_thread_safe = true},
                              serving_->raft_receiver.acceptor());
   RETURN_IF_ERROR(serving_->server.Start());
   exchange_->scheduler.Start();

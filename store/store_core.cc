@@ -10,7 +10,6 @@
 #include "store/operation/purge.h"
 #include "store/recovery.h"
 #include "store/region/region_storage.h"
-#include "store/service/kv_service.h"
 #include "store/service/lock_wait_api.h"
 #include "store/snapshot/grpc_snapshot.h"
 
@@ -20,6 +19,7 @@ namespace {
 multiraft::Host MakeHost(multiraft::HostConfig config, StoreId store_id,
                          const StoreDependencies& deps, RegionManager* manager) {
   config.store_id = store_id;
+  config.logs_slow_writes = false;
   multiraft::HostDependencies dependencies;
   dependencies.clock = deps.clock;
   dependencies.random = deps.random.Fork("host");
@@ -55,7 +55,7 @@ DiskUsage DescribeDisk(multiraft::Host* host, disk::DiskReserve* disk,
 
 StoreCore::Writes::Writes(const StoreCoreOptions& options, StoreCore& store)
     : limiter(options.writes, store.deps_.clock, store.deps_.metrics),
-      admission(&limiter, store.deps_.clock),
+      queue(&limiter, &store.sharing_, &store.host_, &store.host_.gates(), store.deps_.clock),
       tables({store.deps_.engine, store.deps_.codec, &store.reports_.cluster_version,
               store.reads_.pieces(), store.deps_.metrics, options.kv.max_entry_bytes},
              options.min_table_bytes) {}
@@ -92,8 +92,6 @@ StoreCore::Apis::Apis(const KvDependencies& deps, const StoreCoreOptions& option
                             options.max_import_bytes}})),
       lock_waits(std::make_unique<LockWaitApi>(&store.txns_.scheduler())),
       survivors(store.PartsOfSurvivors()),
-      commands(std::make_shared<CommandMetrics>(deps.clock, store.deps_.metrics,
-                                                options.host.slow_after)),
       users({deps.codec, deps.engine, &store.index_, &store.txns_.guard(), &store.txns_.api(),
              &store.txns_.resolver()}) {}
 
@@ -101,7 +99,8 @@ StoreCore::StoreCore(const StoreCoreOptions& options, const StoreIdentity& ident
                      const StoreDependencies& dependencies, std::function<uint64_t()> used_bytes)
     : identity_(identity),
       deps_(dependencies),
-      tenants_({options.shared_delay, options.in_flight}, deps_.clock, deps_.metrics),
+      sharing_(options.shared_delay),
+      tenants_(options.in_flight, deps_.clock, deps_.metrics),
       room_(identity.store_id, deps_.disk, deps_.metrics),
       members_(deps_.pd, deps_.transport, deps_.metrics),
       hub_(deps_.engine, &index_),
@@ -128,10 +127,9 @@ StoreCore::StoreCore(const StoreCoreOptions& options, const StoreIdentity& ident
                 .codec = deps_.codec},
                options.peer),
       host_(MakeHost(options.host, identity.store_id, deps_, &manager_)),
-      reader_(identity.store_id, &index_, &host_, deps_.clock, options.host.slow_after),
+      reader_(identity.store_id, &index_, &host_, deps_.clock),
       in_flight_(options.in_flight, deps_.metrics),
-      reads_(options.reads, deps_.clock, &in_flight_, deps_.metrics, options.host.slow_after,
-             deps_.are_clients_well),
+      reads_(options.reads, deps_.clock, &in_flight_, deps_.metrics, deps_.are_clients_well),
       writes_(options, *this),
       splits_(deps_, &host_, options),
       expiry_(PartsOfExpiry(options.expiry_interval)),
@@ -159,15 +157,52 @@ StoreCore::StoreCore(const StoreCoreOptions& options, const StoreIdentity& ident
       txns_(PartsOfRequests(nullptr), options.kv,
             {&index_, deps_.engine, &reports_.cluster_version, deps_.pd, deps_.loop, deps_.pool,
              deps_.background(), reads_.plans()}),
-      apis_(PartsOfRequests(&txns_.history()), options, *this) {
+      apis_(PartsOfRequests(&txns_.history()), options, *this),
+      entrance_(PartsOfEntrance(options)) {
   AddStages();
   // A leader takes a new interval with its next heartbeat.
   deps_.live->Watch(&config::LiveStoreOptions::region_heartbeat_interval,
                     [this](env::Duration) { manager_.ReportAll(); });
+  AddMethods();
+}
+
+void StoreCore::AddMethods() {
+  apis_.pieces.Connect(&txns_.api());
+  Methods& methods = entrance_.methods();
+  apis_.kv.AddMethods(methods);
+  txns_.AddMethods(methods);
+  apis_.groups.AddMethods(methods);
+  apis_.queries.AddMethods(methods);
+  apis_.backups.AddMethods(methods);
+}
+
+Entrance::Parts StoreCore::PartsOfEntrance(const StoreCoreOptions& options) {
+  return {.codec = deps_.codec,
+          .clock = deps_.clock,
+          .metrics = deps_.metrics,
+          .in_flight = &in_flight_,
+          .gates = &host_.gates(),
+          .sharing = &sharing_,
+          .tenants = &tenants_,
+          .writes = &writes_.queue,
+          .readers = txns_.api().readers(),
+          .users = &apis_.users,
+          .health = [this] { return apis_.kv.NextHealthFeedback(); },
+          .max_entry_bytes = options.kv.max_entry_bytes,
+          .slow_after = options.host.slow_after};
+}
+
+std::vector<const metrics::Histogram*> StoreCore::LatenciesOfClients() {
+  std::vector<const metrics::Histogram*> latencies;
+  for (const rpc::MethodMetrics& method :
+       entrance_.methods().MetricsOf({WorkClass::kRead, WorkClass::kWrite, WorkClass::kLock})) {
+    latencies.push_back(&method.seconds);
+  }
+  return latencies;
 }
 
 void StoreCore::AddStages() {
-  writes_.admission.SetWaker(deps_.scheduler->Add(&writes_.admission));
+  writes_.queue.SetWaker(deps_.scheduler->Add(&writes_.queue));
   reads_.AddStages(*deps_.scheduler);
   splits_.checker.SetWaker(deps_.scheduler->Add(&splits_.checker));
   expiry_.SetWaker(deps_.scheduler->Add(&expiry_));
@@ -191,6 +226,7 @@ void StoreCore::CutWaitsShort() {
 
 void StoreCore::StopGroups() {
   tenants_.Stop(absl::UnavailableError("the store is stopping"));
+  writes_.queue.Stop();
   apis_.imports->Stop();
   reads_.Stop();
   txns_.Stop();
@@ -207,7 +243,7 @@ KvDependencies StoreCore::PartsOfRequests(HistoryWrites* history) {
       .clock = deps_.clock,
       .reader = &reader_,
       .replicator = &host_,
-      .admission = &writes_.admission,
+      .writes = &writes_.queue,
       .executor = reads_.scans(),
       .key_executor = reads_.keys(),
       .in_flight = &in_flight_,
@@ -326,23 +362,14 @@ absl::Status StoreCore::Recover() {
   return absl::OkStatus();
 }
 
-void StoreCore::Bind(rpc::MethodBinder& server) {
-  GuardedBinder binder(&server, &apis_.users, &tenants_);
-  BindKvService(
-      binder,
-      {&apis_.kv, &txns_.api(), &host_.gates(), &txns_.coprocessor(), &apis_.users, &tenants_},
-      &in_flight_, apis_.commands);
+void StoreCore::Bind(rpc::MethodBinder& binder) {
+  entrance_.Bind(binder);
   txns_.Bind(binder);
-  BindDataSetService(binder, &apis_.kv, &txns_.api());
-  apis_.groups.Bind(binder);
-  apis_.pieces.Connect(&txns_.api());
-  apis_.queries.Bind(binder);
-  apis_.backups.Bind(binder);
   apis_.imports->Bind(binder);
   apis_.lock_waits->Bind(binder);
   consistency_.Bind(binder);
   apis_.survivors.Bind(binder);
-  binder.AddStream(kSnapshotMethod,
+  binder.AddStream({kSnapshotMethod, auth::kStores},
                    SnapshotAcceptor({identity_.store_id, identity_.cluster_id},
                                     [snapshots = snapshots_.get()](
                                         std::shared_ptr<IncomingSnapshotControl> control) {

@@ -27,6 +27,8 @@
 #include "common/raftlog/log_engine.h"
 #include "common/rpc/in_flight.h"
 #include "common/rpc/method_binder.h"
+#include "store/admission/write_limiter.h"
+#include "store/admission/write_queue.h"
 #include "store/backup/backup_api.h"
 #include "store/bootstrap.h"
 #include "store/consistency/service.h"
@@ -45,9 +47,8 @@
 #include "store/quorum_loss/survivors_api.h"
 #include "store/region/disk_room.h"
 #include "store/request/read_pool.h"
-#include "store/request/write_admission.h"
-#include "store/request/write_limiter.h"
-#include "store/service/batch_commands.h"
+#include "store/service/entrance.h"
+#include "store/service/user_guard.h"
 #include "store/snapshot/service.h"
 #include "store/split/load_splitter.h"
 #include "store/split/region_splitter.h"
@@ -72,7 +73,7 @@ struct StoreCoreOptions {
   WriteLimits writes;
   uint64_t min_table_bytes = TableMaker::kMinBytes;
   rpc::InFlightLimits in_flight;
-  Tunable<env::Duration> shared_delay = Tenants::Options().shared_delay;
+  Tunable<env::Duration> shared_delay = config::LiveStoreOptions().shared_delay;
   SnapshotOptions snapshot;
   ConsistencyOptions consistency;
   // Where imported pairs wait to be ingested, and how many bytes of them may.
@@ -134,7 +135,7 @@ class StoreCore {
   ~StoreCore();
 
   // What clients and other stores call.
-  void Bind(rpc::MethodBinder& server);
+  void Bind(rpc::MethodBinder& binder);
   // Does what PD asks for, from now on.
   void FollowPd() { deps_.pd->SetHeartbeatListener(&instructions_); }
 
@@ -156,6 +157,9 @@ class StoreCore {
   const CatchUp& catch_up() const { return reports_.sync.catch_up(); }
   RegionIndex& index() { return index_; }
   rpc::InFlight& in_flight() { return in_flight_; }
+  Entrance& entrance() { return entrance_; }
+  // Of the reads and writes of a few keys, by which background work is paced.
+  std::vector<const metrics::Histogram*> LatenciesOfClients();
   Tenants& tenants() { return tenants_; }
   UsageReport& usage() { return reports_.usage; }
   Transactions& txns() { return txns_; }
@@ -172,7 +176,7 @@ class StoreCore {
   struct Writes {
     Writes(const StoreCoreOptions& options, StoreCore& store);
     WriteLimiter limiter;
-    WriteAdmission admission;
+    WriteQueue queue;
     TableMaker tables;
   };
   // These split the regions that the store leads.
@@ -206,13 +210,14 @@ class StoreCore {
     std::unique_ptr<ImportApi> imports;
     std::unique_ptr<LockWaitApi> lock_waits;
     SurvivorsApi survivors;
-    std::shared_ptr<CommandMetrics> commands;
     UserGuard users;
   };
 
   StoreCore(const StoreCoreOptions& options, const StoreIdentity& identity,
             const StoreDependencies& dependencies, std::function<uint64_t()> used_bytes);
   void AddStages();
+  void AddMethods();
+  Entrance::Parts PartsOfEntrance(const StoreCoreOptions& options);
   KvDependencies PartsOfRequests(HistoryWrites* history);
   SurvivorsApi::Parts PartsOfSurvivors();
   ExpirySweeper::Parts PartsOfExpiry(env::Duration interval);
@@ -222,6 +227,7 @@ class StoreCore {
 
   const StoreIdentity identity_;
   const StoreDependencies deps_;
+  Sharing sharing_;
   Tenants tenants_;
   RegionIndex index_;
   DiskRoom room_;
@@ -241,6 +247,7 @@ class StoreCore {
   InstructionHandler instructions_;
   Transactions txns_;
   Apis apis_;
+  Entrance entrance_;
 };
 
 }  // namespace flotilla::store

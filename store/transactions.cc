@@ -3,6 +3,8 @@
 #include <functional>
 #include <utility>
 
+#include "store/request/method.h"
+
 namespace flotilla::store {
 namespace {
 
@@ -81,12 +83,22 @@ void Transactions::Stop() {
 }
 
 void Transactions::Bind(rpc::MethodBinder& binder) {
-  binder.Bind("flotilla.txn.v1.TxnPeers/Detect", &Transactions::Detect, this);
-  binder.Bind("flotilla.txn.v1.TxnPeers/PrepareRead", &Transactions::PrepareRead, this);
-  binder.Bind("flotilla.txn.v1.TxnPeers/CheckLeaders", &ResolvedTimestamps::OnCheck, &resolved_);
-  binder.Bind("flotilla.txn.v1.TxnPeers/FindLocks", &ErasureCheck::FindLocks, &erasure_check_);
-  binder.Bind("flotilla.txn.v1.Locks/ListWaiters", &Transactions::ListWaiters, this);
-  feeds_.Bind(binder);
+  binder.Bind({"flotilla.txn.v1.TxnPeers/Detect", auth::kStores}, &Transactions::Detect, this);
+  binder.Bind({"flotilla.txn.v1.TxnPeers/PrepareRead", auth::kStores}, &Transactions::PrepareRead,
+              this);
+  binder.Bind({"flotilla.txn.v1.TxnPeers/CheckLeaders", auth::kStores},
+              &ResolvedTimestamps::OnCheck, &resolved_);
+  binder.Bind({"flotilla.txn.v1.TxnPeers/FindLocks", auth::kStores}, &ErasureCheck::FindLocks,
+              &erasure_check_);
+}
+
+void Transactions::AddMethods(Methods& methods) {
+  api_.AddMethods(methods);
+  coprocessor_.AddMethods(methods);
+  feeds_.AddMethods(methods);
+  methods.Add(&Transactions::ListWaiters, this,
+              {"flotilla.txn.v1.Locks/ListWaiters", kApplications, WorkClass::kQuery,
+               ItsRange<auth::kRead>});
 }
 
 // It needs no lease: with two detectors, a deadlock is only found later.
@@ -159,7 +171,7 @@ std::set<txn::Timestamp> Transactions::AwaitedTransactions() const {
 }
 
 void Transactions::ListWaiters(const txnpb::ListWaitersRequest& request,
-                               txnpb::ListWaitersResponse* response, rpc::Done done) {
+                               txnpb::ListWaitersResponse* response, Responder done) {
   scheduler_.ListWaiters(
       store_.codec->EncodeRange(request.range().start_key(), request.range().end_key()),
       request.limit() == 0 ? kMaxListedWaiters : std::min(request.limit(), kMaxListedWaiters),

@@ -43,6 +43,7 @@ class Transactions {
   void Stop();
   // Our own services; those of the public protocol are api()'s.
   void Bind(rpc::MethodBinder& binder);
+  void AddMethods(Methods& methods);
 
   TxnApi& api() { return api_; }
   CoprocessorApi& coprocessor() { return coprocessor_; }
@@ -62,7 +63,7 @@ class Transactions {
   void PrepareRead(const txnpb::PrepareReadRequest& request, txnpb::PrepareReadResponse* response,
                    rpc::Done done);
   void ListWaiters(const txnpb::ListWaitersRequest& request, txnpb::ListWaitersResponse* response,
-                   rpc::Done done);
+                   Responder done);
   std::set<txn::Timestamp> AwaitedTransactions() const;
   // The follower's side of PrepareRead.
   void PrepareAtLeader(const TxnRead& read, rpc::Done done);

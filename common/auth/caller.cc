@@ -12,77 +12,15 @@
 namespace flotilla::auth {
 namespace {
 
-// Users may call the methods that begin so. Stores also refuse every request without a rule in
-// store/service/user_keys.h.
-constexpr std::string_view kUserServices[] = {
-    "grpc.health.v1.Health/",    "tikvpb.Tikv/",           "flotilla.dataset.v1.DataSets/",
-    "flotilla.group.v1.Groups/", "flotilla.txn.v1.Locks/", "flotilla.query.v1.Queries/",
-    "flotilla.feed.v1.Feeds/",
-};
-
-constexpr std::string_view kUserMethods[] = {
-    "flotilla.backup.v1.Backups/Export",
-
-    // PD's answers to these hold no keys.
-    "etcdserverpb.Cluster/MemberList",
-    "flotilla.auth.v1.Auth/CheckCall",
-    "flotilla.auth.v1.Auth/GetSpread",
-    "flotilla.keyspace.v1.KeyspaceAdmin/GetSuccession",
-    "flotilla.membership.v1.Membership/GetMembers",
-    "keyspacepb.Keyspace/GetAllKeyspaces",
-    "keyspacepb.Keyspace/LoadKeyspace",
-    "keyspacepb.Keyspace/LoadKeyspaceByID",
-    "pdpb.PD/GetAllStores",
-    "pdpb.PD/GetClusterInfo",
-    "pdpb.PD/GetGCSafePoint",
-    "pdpb.PD/GetMembers",
-    "pdpb.PD/GetMinTS",
-    "pdpb.PD/GetOperator",
-    "pdpb.PD/GetStore",
-    "pdpb.PD/Tso",
-
-    // The handlers of these look at the caller.
-    "etcdserverpb.KV/Range",
-    "flotilla.auth.v1.Auth/Change",
-    "flotilla.auth.v1.Auth/Get",
-    "flotilla.gc.v1.GcAdmin/GetStatus",
-    "flotilla.steering.v1.Steering/GetHotKeys",
-    "flotilla.steering.v1.Steering/GetRegionSizes",
-    "flotilla.usage.v1.Usage/GetUsage",
-    "pdpb.PD/BatchScanRegions",
-    "pdpb.PD/DeleteGCBarrier",
-    "pdpb.PD/GetGCState",
-    "pdpb.PD/GetPrevRegion",
-    "pdpb.PD/GetRegion",
-    "pdpb.PD/GetRegionByID",
-    "pdpb.PD/QueryRegion",
-    "pdpb.PD/ScanRegions",
-    "pdpb.PD/ScatterRegion",
-    "pdpb.PD/SetGCBarrier",
-    "pdpb.PD/UpdateServiceGCSafePoint",
-};
-
-// client-go opens this stream at its start, and works without it. A user must not take TiDB's
-// tokens, but the refusal says nothing about the user, so it is not audited.
-constexpr std::string_view kOpenedUnasked = "resource_manager.ResourceManager/AcquireTokenBuckets";
-
-bool AdmitsAsUser(const Method& method, const Caller& caller) {
-  const bool is_for_every_role = method.callers.Meets(tls::Role::kClient) &&
-                                 method.callers.Meets(tls::Role::kStore) &&
-                                 method.callers.Meets(tls::Role::kPd);
-  return caller.rights.has_value() && method.name != kOpenedUnasked &&
-         (method.admits_users || (is_for_every_role && caller.role != Role::kNone));
+bool AdmitsAsUser(const Callers& callers, const Caller& caller) {
+  const bool is_for_its_role = callers.roles == kAllRoles.roles && caller.role != Role::kNone;
+  return caller.rights.has_value() && !callers.hides_refusals &&
+         (callers.has_users || is_for_its_role);
 }
 
 }  // namespace
 
-Method DescribeMethod(const tls::AccessPolicy& policy, const std::string& name) {
-  const auto begins = [&name](std::string_view service) { return name.starts_with(service); };
-  return {name, policy.CallersOf(name),
-          std::ranges::any_of(kUserServices, begins) || std::ranges::count(kUserMethods, name) > 0};
-}
-
-absl::Status Caller::CheckCall(const Method& method) const {
+absl::Status Caller::CheckCall(const std::string& method, const Callers& callers) const {
   const auto noted = [this](absl::Status refusal) {
     if (directory != nullptr) directory->NoteRefusal(name, refusal);
     return refusal;
@@ -95,23 +33,23 @@ absl::Status Caller::CheckCall(const Method& method) const {
   if (is_deleted) {
     return Refuse("was deleted: its certificates are refused until it is created again");
   }
-  if (AdmitsAsUser(method, *this)) return absl::OkStatus();
+  if (AdmitsAsUser(callers, *this)) return absl::OkStatus();
   if (!is_limited()) {
-    absl::Status status = tls::CheckRoles(credentials.names, roles(), method.callers, method.name);
+    absl::Status status = tls::CheckRoles(credentials.names, roles(), callers.roles, method);
     if (!status.ok()) return noted(std::move(status));
     if (!rights.has_value()) return status;
   }
-  if (method.name == kOpenedUnasked) {
+  if (callers.hides_refusals) {
     return only_logs ? absl::OkStatus()
-                     : errors::kPermissionDenied.Status("users may not call ", method.name);
+                     : errors::kPermissionDenied.Status("users may not call ", method);
   }
-  return Refuse(absl::StrCat("may not call ", method.name, ", which no grant allows"));
+  return Refuse(absl::StrCat("may not call ", method, ", which no grant allows"));
 }
 
-bool Caller::MayCall(const Method& method) const {
+bool Caller::MayCall(const Callers& callers) const {
   if (is_revoked || is_deleted) return false;
-  if (AdmitsAsUser(method, *this)) return true;
-  return !is_limited() && roles().Meets(method.callers);
+  if (AdmitsAsUser(callers, *this)) return true;
+  return !is_limited() && roles().Meets(callers.roles);
 }
 
 absl::Status Caller::CheckKey(Right right, std::string_view key) const {

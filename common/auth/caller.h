@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "common/auth/callers.h"
 #include "common/auth/rights.h"
 #include "common/tls/access.h"
 
@@ -29,17 +30,6 @@ struct Credentials {
   int64_t expires_at = 0;
 };
 
-// A method of a server, or a page.
-struct Method {
-  std::string name;
-  tls::Roles callers = tls::Role::kAdmin;
-  // Its handler keeps a user to the keys of its grants.
-  bool admits_users = false;
-};
-
-// For "package.Service/Method".
-Method DescribeMethod(const tls::AccessPolicy& policy, const std::string& name);
-
 struct Caller {
   // Those of its certificate, and the administrator's if its user has that.
   tls::Roles roles() const {
@@ -52,10 +42,10 @@ struct Caller {
   bool is_limited() const { return rights.has_value() && !only_logs; }
 
   // Whether CheckCall would allow it. Nothing is counted or logged.
-  bool MayCall(const Method& method) const;
+  bool MayCall(const Callers& callers) const;
   // All of these return PermissionDenied, unless the refusal is only logged. The last three
   // require `rights`.
-  absl::Status CheckCall(const Method& method) const;
+  absl::Status CheckCall(const std::string& method, const Callers& callers) const;
   absl::Status CheckKey(Right right, std::string_view key) const;
   absl::Status CheckRange(Right right, std::string_view start, std::string_view end) const;
   // `reason` follows the user's name: "may not ...".

@@ -76,8 +76,9 @@ void AddRequests(OptionSet& options, LiveStoreOptions& live) {
               {milliseconds(5), milliseconds(10'000)});
   options.Add(&live.shared_delay,
               {"admission.shared-delay",
-               "While several keyspaces use the store, how much a busy one may add to the latency "
-               "of the others. More gives it more throughput. 0: keyspaces get no fair shares."},
+               "While several keyspaces use the store, fewer writes are in progress at a time if "
+               "they wait longer than this for threads. Syncs do not count. More gives a flood "
+               "more throughput. 0: keyspaces get no fair shares."},
               {milliseconds(0), milliseconds(10'000)});
   options.AddSize(&live.max_import_bytes,
                   {"import.max-bytes",

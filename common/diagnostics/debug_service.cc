@@ -63,8 +63,11 @@ DebugService::DebugService(Parts parts)
       memory_limit_bytes_(env::MemoryLimitBytes()) {}
 
 void DebugService::Bind(rpc::MethodBinder& binder) {
-  binder.Bind("flotilla.debug.v1.Debug/GetVitals", &DebugService::GetVitals, this);
-  binder.Bind("flotilla.debug.v1.Debug/GetPage", &DebugService::GetPage, this);
+  binder.Bind({"flotilla.debug.v1.Debug/GetVitals", auth::kAdmins}, &DebugService::GetVitals, this);
+  binder.Bind({.name = "flotilla.debug.v1.Debug/GetPage",
+               .callers = auth::kAdmins,
+               .logs_slow_calls = false},
+              &DebugService::GetPage, this);
 }
 
 void DebugService::AddRoutes(http::Server& server) {

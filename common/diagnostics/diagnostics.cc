@@ -115,8 +115,9 @@ void BindDiagnostics(rpc::MethodBinder& binder, std::string data_dir,
                      const disk::DiskReserve* disk) {
   // The acceptor of the stream lives as long as the server, and so keeps this alive.
   const auto info = std::make_shared<ServerInfo>(std::move(data_dir), disk);
-  binder.Bind("diagnosticspb.Diagnostics/server_info", &ServerInfo::Get, info.get());
-  binder.AddStream("diagnosticspb.Diagnostics/search_log", [info](auto control) {
+  binder.Bind({"diagnosticspb.Diagnostics/server_info", auth::kAdmins}, &ServerInfo::Get,
+              info.get());
+  binder.AddStream({"diagnosticspb.Diagnostics/search_log", auth::kAdmins}, [info](auto control) {
     const base::RecentLog* const log = base::RecentLog::Find();
     return NewLogSearch(log == nullptr ? base::RecentLog::Lines() : log->Get(), std::move(control));
   });

@@ -42,8 +42,9 @@ void Keeper::AddStages(env::Scheduler& scheduler) {
 }
 
 void Keeper::Bind(rpc::MethodBinder& binder) {
-  binder.Bind("flotilla.encryption.v1.Encryption/GetStatus", &Keeper::GetStatus, this);
-  binder.Bind("flotilla.encryption.v1.Encryption/Change", &Keeper::Change, this);
+  binder.Bind({"flotilla.encryption.v1.Encryption/GetStatus", auth::kAllRoles}, &Keeper::GetStatus,
+              this);
+  binder.Bind({"flotilla.encryption.v1.Encryption/Change", auth::kAdmins}, &Keeper::Change, this);
 }
 
 void Keeper::Stop() {

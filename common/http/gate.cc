@@ -58,7 +58,7 @@ std::optional<Error> Gate::CheckRole(const Connection& connection, const Message
   }
   // The path stays out of the message, which goes into the log.
   const absl::Status status = auth::Identify(users_, std::move(credentials))
-                                  ->CheckCall({request.method + " over HTTP", visitors});
+                                  ->CheckCall(request.method + " over HTTP", {visitors});
   if (status.ok()) return std::nullopt;
   return Error{absl::IsUnauthenticated(status) ? 401 : 403,
                std::string(FromAbsl(status.message()))};

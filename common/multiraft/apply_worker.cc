@@ -134,10 +134,8 @@ void ApplyWorker::Run(ApplyEntries& task) {
     if (pending != task.pending.end() && pending->at.index == entry.index) {
       waiting = &*pending++;
       if (!batch_since_) batch_since_ = waiting->since;
-      if (!batch_oldest_ || waiting->came < batch_oldest_->came) {
-        batch_oldest_ = {task.region_id, waiting->at, waiting->came, waiting->proposed,
-                         waiting->since};
-      }
+      timeline_ = {task.region_id, waiting->at, waiting->came, waiting->proposed, waiting->since};
+      if (!batch_oldest_ || waiting->came < batch_oldest_->came) batch_oldest_ = timeline_;
     }
     at_ = {entry.term, entry.index};
     if (entry.type == raft::EntryType::kConfChange) {
@@ -211,7 +209,9 @@ void ApplyWorker::Finish(Group& group, CommandResult result, std::optional<raft:
   }
   if (waiter == nullptr) return;
   if (result.status.ok()) {
-    answers_.push_back({std::exchange(*waiter, {}), Applied{at_, std::move(result.payload)}});
+    answers_.push_back(
+        {std::exchange(*waiter, {}),
+         Applied{at_, std::move(result.payload), timeline_.proposed, timeline_.committed}});
   } else {
     answers_.push_back({std::exchange(*waiter, {}), std::move(result.status)});
   }

@@ -181,6 +181,8 @@ class ApplyWorker final : public env::Stage, private ApplyContext {
   std::optional<env::Instant> batch_since_;
   // The earliest request among the entries with waiting callers.
   std::optional<Timeline> batch_oldest_;
+  // The latest entry with a waiting caller.
+  Timeline timeline_;
   std::vector<Group*> dirty_;
   std::vector<Answer> answers_;
   std::vector<std::vector<GroupApplied>> reports_;  // By raft worker.

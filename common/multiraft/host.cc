@@ -64,7 +64,7 @@ class Host::Impl {
                                     .installer = &install_worker_,
                                     .clock = clock_,
                                     .metrics = &metrics_,
-                                    .slow_log = &slow_log_,
+                                    .slow_log = config.logs_slow_writes ? &slow_log_ : nullptr,
                                     .response_gate = &gates_.responses};
       apply_workers_.push_back(std::make_unique<ApplyWorker>(i, apply));
       apply_workers_.back()->SetWaker(scheduler->Add(apply_workers_.back().get()));

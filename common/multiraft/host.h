@@ -89,6 +89,8 @@ struct HostConfig {
   uint64_t max_received_bytes = 64 << 20;
   // Writes slower than this are logged, with their time by stage; 0: none.
   env::Duration slow_after{0};
+  // False: the tenant logs them, together with their requests.
+  bool logs_slow_writes = true;
   // Entries read from the log's disk that may wait for a round of one raft worker.
   uint64_t max_round_read_bytes = 2 << 20;
   // Entries in flight to followers that are far behind, all groups together. More would overflow

@@ -20,6 +20,9 @@ namespace flotilla::multiraft {
 struct Applied {
   raft::EntryId at;     // The entry that carried the command.
   std::string payload;  // CommandResult::payload.
+  // When the entry passed these stages on this server.
+  env::Instant proposed = {};
+  env::Instant committed = {};
 };
 
 // Called exactly once, on a worker's thread; must not block.

@@ -55,17 +55,13 @@ CallerCheck::CallerCheck(const tls::Guard& guard, const auth::Directory* users,
                                    "Calls and streams refused because the caller lacks the role",
                                    {{"server", server}})) {}
 
-auth::Method CallerCheck::Describe(const std::string& name) const {
-  if (guard_.access == nullptr) return {name, tls::Role::kAnybody};
-  return auth::DescribeMethod(*guard_.access, name);
-}
-
-absl::StatusOr<auth::CallerPtr> CallerCheck::Check(const auth::Method& method,
+absl::StatusOr<auth::CallerPtr> CallerCheck::Check(const Method& method,
                                                    const grpc::ServerContext& context,
                                                    bool is_open) {
   if (guard_.access == nullptr) return nullptr;
   absl::StatusOr<auth::CallerPtr> caller = Identify(context, is_open);
-  absl::Status status = caller.ok() ? (*caller)->CheckCall(method) : caller.status();
+  absl::Status status =
+      caller.ok() ? (*caller)->CheckCall(method.name, method.callers) : caller.status();
   if (status.ok()) return caller;
   denied_.Increment();
   if (const std::optional<size_t> count = window_.OnEvent(clock_->Now())) {

@@ -25,6 +25,7 @@
 #include "common/env/clock.h"
 #include "common/env/log_window.h"
 #include "common/metrics/registry.h"
+#include "common/rpc/method_binder.h"
 #include "common/rpc/new_connections.h"
 #include "common/rpc/stream.h"
 #include "common/tls/guard.h"
@@ -53,13 +54,12 @@ class CallerCheck {
   }
 
   bool is_needed() const { return guard_.access != nullptr; }
-  auth::Method Describe(const std::string& name) const;
   // Returns the caller, null without TLS; what Caller::CheckCall says; or Unavailable: a new
   // connection would be refused because the certificate has expired or was revoked, or its
   // authority was removed. The caller may have a better one by now. Likewise for the token of a
   // stream that `is_open` already.
-  absl::StatusOr<auth::CallerPtr> Check(const auth::Method& method,
-                                        const grpc::ServerContext& context, bool is_open = false);
+  absl::StatusOr<auth::CallerPtr> Check(const Method& method, const grpc::ServerContext& context,
+                                        bool is_open = false);
   // False: users or grants have changed since Check returned it, or its token has expired.
   bool IsCurrent(const auth::Caller& caller) const;
 

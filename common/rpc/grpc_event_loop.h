@@ -17,6 +17,7 @@
 #include "common/base/mutex.h"
 #include "common/env/clock.h"
 #include "common/rpc/event_loop.h"
+#include "common/rpc/stream.h"
 
 namespace grpc {
 class Alarm;

@@ -96,4 +96,28 @@ size_t InFlight::max_parsing_bytes() const { return std::max(limits_.bytes, kMin
 
 absl::Status InFlight::CheckBytes() const { return HasRoomFor(0) ? absl::OkStatus() : busy_; }
 
+absl::Status Room::Take(InFlight* in_flight, size_t request_bytes) {
+  // The approximate memory that a call takes besides its messages.
+  constexpr size_t kOverheadBytes = 2 << 10;
+  bytes_ = request_bytes + kOverheadBytes;
+  absl::Status status = in_flight->Enter(1, bytes_);
+  if (status.ok()) in_flight_ = in_flight;
+  return status;
+}
+
+void Room::Grow(size_t bytes) {
+  if (is_taken()) in_flight_->Grow(0, bytes);
+  bytes_ += bytes;
+}
+
+void Room::AddAnswer(size_t bytes) {
+  if (is_taken()) in_flight_->AddAnswer(bytes);
+  answer_bytes_ += bytes;
+}
+
+void Room::Release() {
+  if (is_taken()) in_flight_->Leave(1, bytes_ + answer_bytes_, answer_bytes_);
+  *this = {};
+}
+
 }  // namespace flotilla::rpc

@@ -78,6 +78,21 @@ class InFlight {
   std::vector<std::function<void()>> waiting_ ABSL_GUARDED_BY(mutex_);
 };
 
+// What one unary call has of an InFlight. Without Take it counts nothing. Not thread-safe.
+class Room {
+ public:
+  absl::Status Take(InFlight* in_flight, size_t request_bytes);
+  bool is_taken() const { return in_flight_ != nullptr; }
+  void Grow(size_t bytes);
+  void AddAnswer(size_t bytes);
+  void Release();
+
+ private:
+  InFlight* in_flight_ = nullptr;
+  size_t bytes_ = 0;
+  size_t answer_bytes_ = 0;
+};
+
 }  // namespace flotilla::rpc
 
 #endif  // FLOTILLA_COMMON_RPC_IN_FLIGHT_H_

@@ -9,11 +9,14 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
+#include <string>
 #include <string_view>
 #include <utility>
 
 #include "absl/status/statusor.h"
+#include "common/auth/callers.h"
 #include "common/base/check.h"
 #include "common/env/clock.h"
 #include "common/errors/region_error.h"
@@ -35,11 +38,26 @@ void LimitExecution(Context& context, env::Duration allowed) {
   if (asked_ms == 0 || left_ms < asked_ms) context.set_max_execution_duration_ms(left_ms);
 }
 
-// Returns the permit for a request of so many bytes, whose caller waits for `allowed`, or a region
-// error. Asked on the loop thread before the request is parsed, so that a refusal costs little.
-// Must not block.
-using Gate =
-    std::function<absl::StatusOr<std::unique_ptr<Permit>>(size_t bytes, env::Duration allowed)>;
+class Room;
+
+// What a server knows of a method.
+struct Method {
+  std::string name;
+  auth::Callers callers;
+  // All loops of the server serve it, and not only the first.
+  bool is_thread_safe = false;
+  // False: it waits by design, or its handler logs them itself.
+  bool logs_slow_calls = true;
+};
+
+// Null: `response` holds none.
+template <typename Response>
+const errorpb::Error* RegionErrorOf(const Response& response) {
+  if constexpr (requires { response.has_region_error(); }) {
+    if (response.has_region_error()) return &response.region_error();
+  }
+  return nullptr;
+}
 
 // Binds an RPC to a method of an API class, with its types erased so that the gRPC code behind it
 // is compiled once. Knows no gRPC: a simulator calls the same handlers.
@@ -56,28 +74,24 @@ class UnaryHandler {
   // caller waits for `allowed`, or kNoDeadline.
   virtual void Handle(Message& request, Message* response, env::Duration allowed,
                       Admitted call) = 0;
-  // Responses have a place for region errors, and so for ServerIsBusy: these calls are limited.
-  virtual bool HasRegionErrors() const = 0;
-  // What its gate says. Null where there is none.
-  virtual absl::StatusOr<std::unique_ptr<Permit>> Admit(size_t bytes,
-                                                        env::Duration allowed) const = 0;
-  // Puts the region error into `response`. REQUIRES: HasRegionErrors.
-  virtual void Refuse(const absl::Status& error, Message* response) const = 0;
+  // The transport asks this before it parses a request, so that a refusal costs little, and
+  // releases the room when the answer has left. An error is a region error, for Refuse.
+  virtual absl::Status Admit(size_t /*bytes*/, env::Duration /*allowed*/, Room& /*room*/) const {
+    return absl::OkStatus();
+  }
+  virtual void Refuse(const absl::Status& /*error*/, Message* /*response*/) const {}
   // The region error that `response` holds; null: none.
-  virtual const errorpb::Error* RegionErrorIn(const Message& response) const = 0;
+  virtual const errorpb::Error* RegionErrorIn(const Message& /*response*/) const { return nullptr; }
 };
 
 // `Call` is Done or Admitted.
 template <typename Api, typename Request, typename Response, typename Call>
-class ApiMethod final : public UnaryHandler {
+class ApiMethod : public UnaryHandler {
  public:
-  using Method = void (Api::*)(const Request&, Response*, Call);
+  using Function = void (Api::*)(const Request&, Response*, Call);
 
-  // `api` must outlive the handler. `gate` may be null.
-  ApiMethod(Method method, Api* api, Gate gate)
-      : method_(method), api_(api), gate_(std::move(gate)) {
-    CHECK(kHasRegionErrors || gate_ == nullptr);
-  }
+  // `api` must outlive the handler.
+  ApiMethod(Function method, Api* api) : method_(method), api_(api) {}
 
   std::unique_ptr<Message> NewRequest() const override { return std::make_unique<Request>(); }
   std::unique_ptr<Message> NewResponse() const override { return std::make_unique<Response>(); }
@@ -92,54 +106,40 @@ class ApiMethod final : public UnaryHandler {
       (api_->*method_)(request, static_cast<Response*>(response), std::move(call));
     }
   }
-  bool HasRegionErrors() const override { return kHasRegionErrors; }
-  absl::StatusOr<std::unique_ptr<Permit>> Admit(size_t bytes,
-                                                env::Duration allowed) const override {
-    if (gate_ == nullptr) return nullptr;
-    return gate_(bytes, allowed);
-  }
-  void Refuse(const absl::Status& error, Message* response) const override {
-    if constexpr (kHasRegionErrors) {
-      errors::ToRegionError(error, static_cast<Response*>(response)->mutable_region_error());
-    }
-  }
-  const errorpb::Error* RegionErrorIn(const Message& message) const override {
-    if constexpr (kHasRegionErrors) {
-      const auto& response = static_cast<const Response&>(message);
-      if (response.has_region_error()) return &response.region_error();
-    }
-    return nullptr;
+  const errorpb::Error* RegionErrorIn(const Message& response) const override {
+    return RegionErrorOf(static_cast<const Response&>(response));
   }
 
  private:
-  static constexpr bool kHasRegionErrors = requires(Response & response) {
-    response.mutable_region_error();
-  };
-
-  const Method method_;
+  const Function method_;
   Api* const api_;
-  const Gate gate_;
 };
 
-template <typename Api, typename Request, typename Response, typename Call>
-std::unique_ptr<UnaryHandler> MakeUnaryHandler(void (Api::*method)(const Request&, Response*, Call),
-                                               Api* api, Gate gate = nullptr) {
-  return std::make_unique<ApiMethod<Api, Request, Response, Call>>(method, api, std::move(gate));
-}
-
+// All methods are bound before the first call is served.
 class MethodBinder {
  public:
   virtual ~MethodBinder() = default;
 
-  // All methods are bound before the first call is served; `api` and what `gate` uses must outlive
-  // those calls.
+  // `api` must outlive the calls.
   template <typename Api, typename Request, typename Response, typename Call>
-  void Bind(std::string_view method, void (Api::*function)(const Request&, Response*, Call),
-            Api* api, Gate gate = nullptr) {
-    AddUnary(method, MakeUnaryHandler(function, api, std::move(gate)));
+  void Bind(const Method& method, void (Api::*function)(const Request&, Response*, Call),
+            Api* api) {
+    AddUnary(method, std::make_unique<ApiMethod<Api, Request, Response, Call>>(function, api));
   }
-  virtual void AddUnary(std::string_view method, std::unique_ptr<UnaryHandler> handler) = 0;
-  virtual void AddStream(std::string_view method, StreamAcceptor acceptor) = 0;
+  virtual void AddUnary(const Method& method, std::unique_ptr<UnaryHandler> handler) = 0;
+  virtual void AddStream(const Method& method, StreamAcceptor acceptor) = 0;
+
+  // A method that is not bound is for administrators.
+  auth::Callers CallersOf(const std::string& name) const {
+    const auto found = callers_.find(name);
+    return found == callers_.end() ? auth::kAdmins : found->second;
+  }
+
+ protected:
+  void OnBound(const Method& method) { callers_.emplace(method.name, method.callers); }
+
+ private:
+  std::map<std::string, auth::Callers> callers_;
 };
 
 }  // namespace flotilla::rpc

@@ -95,8 +95,8 @@ class Server::Impl final : public std::enable_shared_from_this<Server::Impl> {
     }
   }
 
-  void AddUnary(std::string_view method, std::unique_ptr<UnaryHandler> handler);
-  void AddStream(std::string_view method, const StreamAcceptor& acceptor);
+  void AddUnary(const Method& method, std::unique_ptr<UnaryHandler> handler);
+  void AddStream(const Method& method, const StreamAcceptor& acceptor);
   void ShareWith(http::Server* http) { http_ = http; }
   absl::Status Start();
   // False when handlers still hold calls.
@@ -127,8 +127,6 @@ class Server::Impl final : public std::enable_shared_from_this<Server::Impl> {
     std::unique_ptr<grpc::experimental::ExternalConnectionAcceptor> connections;
   };
 
-  bool Serves(const Loop& on, std::string_view method) const;
-  void AddHealth();
   void SetLimits(grpc::ServerBuilder* builder) const;
   void TakeConnections();
   void OfferCalls(Loop& on);
@@ -168,46 +166,31 @@ class Server::Impl final : public std::enable_shared_from_this<Server::Impl> {
   Server::HasPart has_part_ ABSL_GUARDED_BY(mutex_);
 };
 
-bool Server::Impl::Serves(const Loop& on, std::string_view method) const {
-  return on.loop == loop_ ||
-         std::ranges::any_of(core_.options.spread_methods,
-                             [method](const auto& prefix) { return method.starts_with(prefix); });
-}
-
-void Server::Impl::AddUnary(std::string_view method, std::unique_ptr<UnaryHandler> handler) {
+void Server::Impl::AddUnary(const Method& method, std::unique_ptr<UnaryHandler> handler) {
   CHECK(!running());
-  const auto& descriptor = Describe(method);
-  CHECK(!descriptor.client_streaming() && !descriptor.server_streaming()) << method;
-  CHECK(handler->NewRequest()->GetDescriptor() == descriptor.input_type()) << method;
-  CHECK(handler->NewResponse()->GetDescriptor() == descriptor.output_type()) << method;
+  const auto& descriptor = Describe(method.name);
+  CHECK(!descriptor.client_streaming() && !descriptor.server_streaming()) << method.name;
+  CHECK(handler->NewRequest()->GetDescriptor() == descriptor.input_type()) << method.name;
+  CHECK(handler->NewResponse()->GetDescriptor() == descriptor.output_type()) << method.name;
   health_.AddService(descriptor.service()->full_name());
-  const int index = core_.service.Add(method, DynamicService::Kind::kUnary);
+  const int index = core_.service.Add(method.name, DynamicService::Kind::kUnary);
   const std::shared_ptr<UnaryHandler> shared = std::move(handler);
   for (Loop& on : loops_) {
-    if (!Serves(on, method)) continue;
-    on.unary_methods.push_back(
-        std::make_unique<UnaryMethod>(std::string(method), index, shared, &on));
+    if (on.loop != loop_ && !method.is_thread_safe) continue;
+    on.unary_methods.push_back(std::make_unique<UnaryMethod>(method, index, shared, &on));
   }
 }
 
-void Server::Impl::AddStream(std::string_view method, const StreamAcceptor& acceptor) {
+void Server::Impl::AddStream(const Method& method, const StreamAcceptor& acceptor) {
   CHECK(!running());
-  const auto& descriptor = Describe(method);
-  CHECK(descriptor.client_streaming() || descriptor.server_streaming()) << method;
+  const auto& descriptor = Describe(method.name);
+  CHECK(descriptor.client_streaming() || descriptor.server_streaming()) << method.name;
   health_.AddService(descriptor.service()->full_name());
-  const int index = core_.service.Add(method, DynamicService::Kind::kStream);
+  const int index = core_.service.Add(method.name, DynamicService::Kind::kStream);
   for (Loop& on : loops_) {
-    if (!Serves(on, method)) continue;
-    on.stream_methods.push_back(
-        std::make_unique<StreamMethod>(std::string(method), index, acceptor, &on));
+    if (on.loop != loop_ && !method.is_thread_safe) continue;
+    on.stream_methods.push_back(std::make_unique<StreamMethod>(method, index, acceptor, &on));
   }
-}
-
-void Server::Impl::AddHealth() {
-  AddUnary("grpc.health.v1.Health/Check", MakeUnaryHandler(&HealthService::Check, &health_));
-  AddStream("grpc.health.v1.Health/Watch", [this](std::shared_ptr<StreamControl> control) {
-    return health_.Watch(std::move(control));
-  });
 }
 
 void Server::Impl::SetLimits(grpc::ServerBuilder* builder) const {
@@ -236,7 +219,6 @@ absl::Status Server::Impl::Start() {
   RETURN_IF_ERROR(guard.status());
   RETURN_IF_ERROR(acceptor_.Listen(core_.options.listen_address));
   guard.WarnIfOpen(core_.options.listen_address);
-  AddHealth();
   std::unique_ptr<grpc::ServerBuilder> builder = loop_->TakeServerBuilder();
   SetKeepalive(core_.options, builder.get());
   SetLimits(builder.get());
@@ -391,17 +373,25 @@ Server::Server(ServerOptions options, GrpcEventLoop* loop, metrics::Registry* re
 
 Server::~Server() { CHECK(impl_ == nullptr || !impl_->running()) << "Shutdown was not called"; }
 
-void Server::AddUnary(std::string_view method, std::unique_ptr<UnaryHandler> handler) {
+void Server::AddUnary(const Method& method, std::unique_ptr<UnaryHandler> handler) {
+  OnBound(method);
   impl_->AddUnary(method, std::move(handler));
 }
 
-void Server::AddStream(std::string_view method, StreamAcceptor acceptor) {
+void Server::AddStream(const Method& method, StreamAcceptor acceptor) {
+  OnBound(method);
   impl_->AddStream(method, acceptor);
 }
 
 void Server::ShareWith(http::Server* http) { impl_->ShareWith(http); }
 
-absl::Status Server::Start() { return impl_->Start(); }
+absl::Status Server::Start() {
+  constexpr auth::Callers kProbes = auth::kAnybody | auth::kUsers;
+  Bind({"grpc.health.v1.Health/Check", kProbes}, &HealthService::Check, impl_->health());
+  AddStream({"grpc.health.v1.Health/Watch", kProbes},
+            std::bind_front(&HealthService::Watch, impl_->health()));
+  return impl_->Start();
+}
 
 int Server::port() const { return impl_->port(); }
 

@@ -2,8 +2,8 @@
 // gRPC; what is not bound is answered UNIMPLEMENTED. The health service is always there.
 //
 //   Server server(options, &loop, &registry);
-//   server.Bind("tikvpb.Tikv/RawGet", &KvApi::RawGet, &api);
-//   server.AddStream("tikvpb.Tikv/BatchCommands", acceptor);
+//   server.Bind({"pdpb.PD/GetStore", auth::kAllRoles}, &ClusterApi::GetStore, &api);
+//   server.AddStream({"pdpb.PD/RegionHeartbeat", auth::kStores}, acceptor);
 //   RETURN_IF_ERROR(server.Start());
 //   ...
 //   server.Shutdown(std::chrono::seconds(5));   // then stop the loop
@@ -44,10 +44,8 @@ struct ServerOptions {
   // Prefix of the metrics' label `server`, such as "store" or "pd".
   std::string name = "server";
   // Loops that were made from the server's own, and outlive the server. Connections are spread over
-  // all loops, but these serve only the methods whose names begin with one of `spread_methods`. The
-  // handlers of such methods must be thread-safe.
+  // all loops, but these serve only the methods that are thread-safe.
   std::vector<GrpcEventLoop*> further_loops = {};
-  std::vector<std::string> spread_methods = {};
   // Access control. Empty: plaintext, and all rights for every client.
   tls::Guard guard = {};
   // The users and revoked certificates; null: there are none. Must outlive the server.
@@ -69,9 +67,6 @@ struct ServerOptions {
   env::Duration keepalive_timeout = std::chrono::seconds(5);
   // Unary calls that may be under way at once; more are refused with RESOURCE_EXHAUSTED.
   size_t max_unary_calls = 100'000;
-  // Limit of the calls among them that can be refused with ServerIsBusy. Null: there is no other
-  // limit. Must outlive the server.
-  InFlight* in_flight = nullptr;
   // Bidirectional streams that one caller may have open (FairShares); more are refused likewise.
   size_t max_streams = 10'000;
   // Calls and streams on one connection; more wait at the client. gRPC keeps those that the loop
@@ -107,8 +102,8 @@ class Server final : public MethodBinder {
 
   // All methods are bound before Start. That there is such a method, with these messages, is
   // checked against the descriptors.
-  void AddUnary(std::string_view method, std::unique_ptr<UnaryHandler> handler) override;
-  void AddStream(std::string_view method, StreamAcceptor acceptor) override;
+  void AddUnary(const Method& method, std::unique_ptr<UnaryHandler> handler) override;
+  void AddStream(const Method& method, StreamAcceptor acceptor) override;
 
   // Connections at the server's port that speak HTTP/1 go to `http`, which must outlive the server.
   // Before Start.

@@ -249,14 +249,13 @@ void ServerStream::Close(absl::Status status) {
   Wake();
 }
 
-StreamMethod::StreamMethod(const std::string& name, int index, StreamAcceptor acceptor,
-                           ServerLoop* on)
+StreamMethod::StreamMethod(const Method& method, int index, StreamAcceptor acceptor, ServerLoop* on)
     : on_(on),
       core_(on->core),
-      callers_(on->caller_check.Describe(name)),
+      descriptor_(method),
       acceptor_(std::move(acceptor)),
       index_(index),
-      metrics_(core_->registry, core_->options.name, name) {}
+      metrics_(core_->registry, core_->options.name, method.name) {}
 
 void StreamMethod::AcceptOne() { std::make_shared<ServerStream>(this)->Accept(); }
 

@@ -124,14 +124,14 @@ class ServerStream final : public StreamControl, public std::enable_shared_from_
 
 class StreamMethod {
  public:
-  // The method on one loop. `index` is that of `name` in the server's service.
-  StreamMethod(const std::string& name, int index, StreamAcceptor acceptor, ServerLoop* on);
+  // The method on one loop. `index` is that of the method in the server's service.
+  StreamMethod(const Method& method, int index, StreamAcceptor acceptor, ServerLoop* on);
 
   // Loop thread.
   void AcceptOne();
   absl::StatusOr<auth::CallerPtr> CheckCaller(const grpc::ServerContext& context,
                                               bool is_open) const {
-    return on_->caller_check.Check(callers_, context, is_open);
+    return on_->caller_check.Check(descriptor_, context, is_open);
   }
   bool IsCurrent(const auth::Caller& caller) const { return on_->caller_check.IsCurrent(caller); }
   // Returns `caller_status` unless it is OK; ResourceExhausted when the caller has too many
@@ -151,7 +151,7 @@ class StreamMethod {
 
   ServerLoop* const on_;
   ServerCore* const core_;
-  const auth::Method callers_;
+  const Method descriptor_;
   const StreamAcceptor acceptor_;
   const int index_;
   const MethodMetrics metrics_;

@@ -16,13 +16,6 @@
 namespace flotilla::rpc {
 namespace {
 
-// A feed waits for changes, a store for new rights, a profile for its samples, and a check for the
-// paced hashing of all replicas.
-bool WaitsByDesign(std::string_view method) {
-  return method.ends_with("Wait") || method.ends_with("/Follow") || method.ends_with("/GetPage") ||
-         method.ends_with("/CheckRegion");
-}
-
 using Outcome = MethodMetrics::Outcome;
 
 // Calls kept for reuse, a method.
@@ -30,9 +23,6 @@ constexpr size_t kMaxFreeCalls = 256;
 // Messages larger than this are not kept for reuse.
 constexpr size_t kKeepMessageBytes = 64 << 10;
 constexpr size_t kLargeResponseBytes = 1 << 20;
-
-// The approximate memory that a call takes besides its messages.
-constexpr size_t kOverheadBytes = 2 << 10;
 
 // What is left of the time that the caller waits; kNoDeadline when it did not say.
 env::Duration TimeLeft(const grpc::ServerContext& context) {
@@ -112,8 +102,7 @@ void UnaryCall::Handle() {
   const env::Duration allowed = TimeLeft(*context_);
   Admitted call{[this](absl::Status status) { AnswerOnLoop(std::move(status)); }};
   call.origin = this;
-  if (!CheckCall(allowed, call.caller) || !Enter(allowed, call.permit) ||
-      !Parse(call.caller.get())) {
+  if (!CheckCall(allowed, call.caller) || !Enter(allowed) || !Parse(call.caller.get())) {
     return;
   }
   method_->handler()->Handle(*request_, response_.get(), allowed, std::move(call));
@@ -149,26 +138,11 @@ bool UnaryCall::CheckCall(env::Duration allowed, auth::CallerPtr& caller) {
   return true;
 }
 
-bool UnaryCall::Enter(env::Duration allowed, std::unique_ptr<Permit>& permit) {
-  const UnaryHandler& handler = *method_->handler();
+bool UnaryCall::Enter(env::Duration allowed) {
   request_bytes_ = incoming_.Length();
-  if (!handler.HasRegionErrors()) return true;
-  auto admitted = handler.Admit(request_bytes_, allowed);
-  if (!admitted.ok()) {
-    Refuse(admitted.status());
-    return false;
-  }
-  permit = *std::move(admitted);
-  InFlight* const in_flight = method_->core()->options.in_flight;
-  if (in_flight == nullptr) return true;
-  const size_t bytes = request_bytes_ + kOverheadBytes;
-  const absl::Status entered = in_flight->Enter(1, bytes);
-  if (!entered.ok()) {
-    Refuse(entered);
-    return false;
-  }
-  counted_bytes_ = bytes;
-  return true;
+  const absl::Status status = method_->handler()->Admit(request_bytes_, allowed, room_);
+  if (!status.ok()) Refuse(status);
+  return status.ok();
 }
 
 bool UnaryCall::Parse(const auth::Caller* caller) {
@@ -179,10 +153,7 @@ bool UnaryCall::Parse(const auth::Caller* caller) {
     Answer(status);
     return false;
   }
-  if (counted_bytes_ > 0 && extra_bytes > 0) {
-    core->options.in_flight->Grow(0, extra_bytes);
-    counted_bytes_ += extra_bytes;
-  }
+  room_.Grow(extra_bytes);
   request_bytes_ += extra_bytes;
   method_->NameCaller(*context_, caller, *request_);
   return true;
@@ -201,11 +172,9 @@ void UnaryCall::Refuse(const absl::Status& error) {
 // work to a thread of its own, which costs more than the way here.
 void UnaryCall::AnswerOnLoop(absl::Status status) {
   GrpcEventLoop* const loop = method_->loop();
-  if (counted_bytes_ > 0) {
+  if (room_.is_taken()) {
     const size_t bytes = response_->ByteSizeLong();
-    method_->core()->options.in_flight->AddAnswer(bytes);
-    answer_bytes_ = bytes;
-    counted_bytes_ += bytes;
+    room_.AddAnswer(bytes);
     // All requests wait for the loop thread, and it takes a millisecond to copy and free a MiB.
     if (bytes > kLargeResponseBytes && status.ok() && !loop->InLoopThread() &&
         method_->handler()->RegionErrorIn(*response_) == nullptr && !HasKeyError(*response_)) {
@@ -231,10 +200,10 @@ void UnaryCall::Measure(const absl::Status& status) {
     outcome = HasKeyError(*response_) ? Outcome::kKeyError : Outcome::kSuccess;
   }
   method_->metrics().OnEnded(outcome, env::Seconds(now - started_));
-  if (core->slow.IsSlow(now - started_) && !WaitsByDesign(method_->name())) [[unlikely]] {
+  if (core->slow.IsSlow(now - started_) && method_->descriptor().logs_slow_calls) [[unlikely]] {
     core->slow.Write(now, now - started_, [&] {
-      return fmt::format("{} of {} took {:.3f} s{}", method_->name(), context_->peer(),
-                         env::Seconds(now - started_), label_ == nullptr ? "" : label_());
+      return fmt::format("{} of {} took {:.3f} s", method_->descriptor().name, context_->peer(),
+                         env::Seconds(now - started_));
     });
   }
 }
@@ -256,10 +225,7 @@ void UnaryCall::Answer(const absl::Status& status) {
 
 void UnaryCall::Reset() {
   taken_ = false;
-  label_ = nullptr;
-  if (const size_t bytes = std::exchange(counted_bytes_, 0); bytes > 0) {
-    method_->core()->options.in_flight->Leave(1, bytes, std::exchange(answer_bytes_, 0));
-  }
+  room_.Release();
   writer_.reset();
   context_.reset();
   incoming_.Clear();
@@ -270,14 +236,13 @@ void UnaryCall::Reset() {
   response_->Clear();
 }
 
-UnaryMethod::UnaryMethod(const std::string& name, int index, std::shared_ptr<UnaryHandler> handler,
+UnaryMethod::UnaryMethod(const Method& method, int index, std::shared_ptr<UnaryHandler> handler,
                          ServerLoop* on)
-    : name_(name),
-      on_(on),
-      callers_(on->caller_check.Describe(name)),
+    : on_(on),
+      descriptor_(method),
       handler_(std::move(handler)),
       index_(index),
-      metrics_(on->core->registry, on->core->options.name, name),
+      metrics_(on->core->registry, on->core->options.name, method.name),
       header_(HeaderOf(*handler_->NewRequest())),
       takes_caller_note_(TakesCallerNote(*handler_->NewRequest()->GetDescriptor())) {}
 

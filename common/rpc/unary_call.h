@@ -34,15 +34,12 @@ class UnaryCall final : public Completion, private Origin {
 
  private:
   std::string address() const override { return CallerCheck::AddressOf(*context_); }
-  void SetLabel(absl::AnyInvocable<std::string() const> label) override {
-    label_ = std::move(label);
-  }
 
   void Handle();
   // Each false, and answered, when the call must not run: its caller may not make it or does not
   // wait any more, too much is in flight or the handler has no room, its request is no message.
   bool CheckCall(env::Duration allowed, auth::CallerPtr& caller);
-  bool Enter(env::Duration allowed, std::unique_ptr<Permit>& permit);
+  bool Enter(env::Duration allowed);
   bool Parse(const auth::Caller* caller);
   void Refuse(const absl::Status& error);
   void AnswerOnLoop(absl::Status status);
@@ -55,10 +52,7 @@ class UnaryCall final : public Completion, private Origin {
   // Under way: a handler has it, or its answer is being sent. Otherwise it waits for a call.
   bool taken_ = false;
   env::Instant started_;
-  absl::AnyInvocable<std::string() const> label_;
-  // In the server's InFlight; 0: not counted.
-  size_t counted_bytes_ = 0;
-  size_t answer_bytes_ = 0;
+  Room room_;
   size_t request_bytes_ = 0;
   std::optional<grpc::ServerContext> context_;
   std::optional<grpc::ServerAsyncResponseWriter<grpc::ByteBuffer>> writer_;
@@ -71,8 +65,8 @@ class UnaryCall final : public Completion, private Origin {
 
 class UnaryMethod {
  public:
-  // The method on one loop. `index` is that of `name` in the server's service.
-  UnaryMethod(const std::string& name, int index, std::shared_ptr<UnaryHandler> handler,
+  // The method on one loop. `index` is that of the method in the server's service.
+  UnaryMethod(const Method& method, int index, std::shared_ptr<UnaryHandler> handler,
               ServerLoop* on);
   ~UnaryMethod();
 
@@ -90,17 +84,16 @@ class UnaryMethod {
   ServerCore* core() { return on_->core; }
   GrpcEventLoop* loop() { return on_->loop; }
   absl::StatusOr<auth::CallerPtr> CheckCaller(const grpc::ServerContext& context) const {
-    return on_->caller_check.Check(callers_, context);
+    return on_->caller_check.Check(descriptor_, context);
   }
   UnaryHandler* handler() { return handler_.get(); }
   const MethodMetrics& metrics() const { return metrics_; }
-  const std::string& name() const { return name_; }
+  const Method& descriptor() const { return descriptor_; }
   int index() const { return index_; }
 
  private:
-  const std::string name_;
   ServerLoop* const on_;
-  const auth::Method callers_;
+  const Method descriptor_;
   const std::shared_ptr<UnaryHandler> handler_;
   const int index_;
   const MethodMetrics metrics_;

@@ -12,114 +12,7 @@
 namespace flotilla::tls {
 namespace {
 
-constexpr Roles kClients = Role::kClient | Role::kAdmin;
-constexpr Roles kEverybody = kClients | Role::kStore | Role::kPd;
-
-// Methods that begin so; the first that fits counts, so single methods stand before their service.
-struct Rule {
-  std::string_view prefix;
-  // Nothing: servers of the same kind.
-  std::optional<Roles> callers;
-};
-
-// A method that is not here is for administrators: what changes something is open to others only if
-// a client of the public protocol, a store or a member of PD needs it.
-constexpr Rule kRules[] = {
-    {"grpc.health.v1.Health/", Role::kAnybody},
-
-    {"flotilla.encryption.v1.Encryption/GetStatus", kEverybody},
-
-    // Stores.
-    // Stores resolve expired locks with these, and so do the backups that PD runs.
-    {"tikvpb.Tikv/KvCheck", kEverybody},
-    {"tikvpb.Tikv/KvResolveLock", kEverybody},
-    {"tikvpb.Tikv/KVPessimisticRollback", kEverybody},
-    // Stores carry out UnsafeDestroyRange with these.
-    {"tikvpb.Tikv/KvDeleteRange", kClients | Role::kStore},
-    {"tikvpb.Tikv/RawDeleteRange", kClients | Role::kStore},
-    {"tikvpb.Tikv/", kClients},
-    {"import_sstpb.ImportSST/", kClients},
-    {"flotilla.txn.v1.Locks/", kClients},
-    {"flotilla.txn.v1.TxnPeers/", Role::kStore},
-    {"flotilla.dataset.v1.DataSets/", kClients},
-    {"flotilla.group.v1.Groups/", kClients},
-    {"flotilla.query.v1.Queries/", kClients},
-    {"flotilla.backup.v1.Backups/Export", kClients | Role::kPd},
-    {"flotilla.feed.v1.Feeds/", kClients | Role::kPd},
-    {"flotilla.inspection.v1.Inspection/", kEverybody},
-    {"flotilla.raft.v1.RaftTransport/", std::nullopt},
-    {"flotilla.snapshot.v1.SnapshotTransport/", std::nullopt},
-
-    // PD, readable for all roles.
-    {"pdpb.PD/BatchScanRegions", kEverybody},
-    {"pdpb.PD/Get", kEverybody},
-    {"pdpb.PD/IsBootstrapped", kEverybody},
-    {"pdpb.PD/LoadGlobalConfig", kEverybody},
-    {"pdpb.PD/QueryRegion", kEverybody},
-    {"pdpb.PD/ScanRegions", kEverybody},
-    {"pdpb.PD/Tso", kEverybody},
-    {"pdpb.PD/Watch", kEverybody},
-    {"keyspacepb.Keyspace/Get", kEverybody},
-    {"keyspacepb.Keyspace/Load", kEverybody},
-    {"keyspacepb.Keyspace/Watch", kEverybody},
-    {"meta_storagepb.MetaStorage/Get", kEverybody},
-    {"meta_storagepb.MetaStorage/Watch", kEverybody},
-    {"resource_manager.ResourceManager/Get", kEverybody},
-    {"resource_manager.ResourceManager/List", kEverybody},
-    // Hands out tokens and stores nothing.
-    {"resource_manager.ResourceManager/AcquireTokenBuckets", kEverybody},
-    {"etcdserverpb.Cluster/MemberList", kEverybody},
-    {"etcdserverpb.KV/Range", kEverybody},
-    {"etcdserverpb.Lease/LeaseLeases", kEverybody},
-    {"etcdserverpb.Lease/LeaseTimeToLive", kEverybody},
-    {"etcdserverpb.Maintenance/Status", kEverybody},
-    {"etcdserverpb.Watch/", kEverybody},
-    {"flotilla.membership.v1.Membership/GetMembers", kEverybody},
-    {"flotilla.repair.v1.Repair/GetChecks", kEverybody},
-    {"flotilla.gc.v1.GcAdmin/GetStatus", kEverybody},
-    {"flotilla.keyspace.v1.KeyspaceAdmin/GetSuccession", kEverybody},
-    {"flotilla.backup.v1.BackupJobs/GetJobs", kEverybody},
-    {"flotilla.usage.v1.Usage/GetUsage", kEverybody},
-    {"flotilla.auth.v1.Auth/GetStatus", kEverybody},
-    {"flotilla.auth.v1.Auth/CheckCall", kEverybody},
-    // For the backups that PD runs.
-    {"flotilla.auth.v1.Auth/Get", Role::kAdmin | Role::kPd},
-    // Keys of users: for roles that may read them.
-    {"flotilla.steering.v1.Steering/GetHotKeys", kClients},
-    {"flotilla.steering.v1.Steering/Get", kEverybody},
-
-    // PD, what clients may change. Clients that may split regions at stores may also scatter the
-    // new regions: client-go does both in one call. Backups hold the garbage collection up for a
-    // while.
-    {"pdpb.PD/ScatterRegion", kClients},
-    {"pdpb.PD/UpdateServiceGCSafePoint", kClients},
-    {"pdpb.PD/SetGCBarrier", kClients | Role::kPd},
-    {"pdpb.PD/DeleteGCBarrier", kClients | Role::kPd},
-    {"flotilla.backup.v1.BackupJobs/RecordBackup", kClients | Role::kPd},
-
-    // PD, what stores report and ask for.
-    // `flotilla recover` makes regions, too.
-    {"pdpb.PD/AllocID", Role::kStore | Role::kAdmin},
-    {"pdpb.PD/AskBatchSplit", Role::kStore},
-    {"pdpb.PD/AskSplit", Role::kStore},
-    {"pdpb.PD/Bootstrap", Role::kStore},
-    {"pdpb.PD/PutStore", Role::kStore},
-    {"pdpb.PD/RegionHeartbeat", Role::kStore},
-    {"pdpb.PD/Report", Role::kStore},
-    {"pdpb.PD/StoreHeartbeat", Role::kStore},
-    {"flotilla.registry.v1.StoreRegistry/", Role::kStore},
-    {"flotilla.liveness.v1.Liveness/", Role::kStore},
-    {"flotilla.auth.v1.Auth/Follow", Role::kStore},
-    {"flotilla.usage.v1.Usage/Report", Role::kStore},
-    {"flotilla.repair.v1.Repair/ReportCheck", Role::kStore},
-    {"flotilla.pdrecovery.v1.PdRecovery/RefreshCopy", Role::kStore},
-
-    // Among members of PD.
-    {"flotilla.audit.v1.AuditLog/Append", Role::kPd},
-    {"flotilla.founding.v1.Founding/", Role::kPd},
-    {"flotilla.membership.v1.Membership/Join", Role::kPd},
-    {"flotilla.meta.v1.EtcdLeader/", Role::kPd},
-};
+constexpr Roles kEverybody = Role::kClient | Role::kAdmin | Role::kStore | Role::kPd;
 
 bool Fits(std::string_view pattern, const std::vector<std::string>& names) {
   const bool ends_so = pattern.front() == '*';
@@ -157,13 +50,6 @@ std::string Roles::ToString() const {
     text += (text.empty() ? "" : " or ") + std::string(name);
   }
   return text;
-}
-
-Roles AccessPolicy::CallersOf(std::string_view method) const {
-  for (const Rule& rule : kRules) {
-    if (method.starts_with(rule.prefix)) return rule.callers.value_or(self_);
-  }
-  return Role::kAdmin;
 }
 
 // Process managers and load balancers, which have no certificate, ask for these.

@@ -1,5 +1,5 @@
 // Authorization: the names in a certificate give it roles, and each method of a server requires one
-// of some roles. access.cc has the table, docs/operating/security.md explains it to users.
+// of some roles. docs/operating/security.md explains it to users.
 //
 // Thread-safe.
 #ifndef FLOTILLA_COMMON_TLS_ACCESS_H_
@@ -50,7 +50,7 @@ absl::Status CheckRoles(const std::vector<std::string>& names, Roles held, Roles
 
 class AccessPolicy {
  public:
-  // `self`: the role of this server. Messages of Raft are for its own kind.
+  // `self`: the role of this server.
   AccessPolicy(const config::Security& lists, Role self) : self_(self), lists_(lists) {}
 
   // Other names from now on, also for connections that are open.
@@ -58,9 +58,6 @@ class AccessPolicy {
   // Sets the lists, unless CheckSelf(`own_names`) would then fail.
   absl::Status SetLists(const config::Security& lists, const std::vector<std::string>& own_names);
 
-  // Roles that may call "package.Service/Method". Methods that are not in the table require an
-  // administrator.
-  Roles CallersOf(std::string_view method) const;
   // Health checks over HTTP, which come without a certificate.
   static bool IsProbe(std::string_view path);
   // Roles that may read a page of the HTTP server, or change something there.

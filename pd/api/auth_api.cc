@@ -380,8 +380,8 @@ void AuthApi::CheckCall(const auth::v1::CheckCallRequest& request,
                         auth::v1::CheckCallResponse* response, rpc::Admitted call) {
   if (parts_.guard->Enter(request.header(), response->mutable_header(), call.done) == nullptr)
     return;
-  response->set_is_refused(call.caller != nullptr && !call.caller->MayCall(auth::DescribeMethod(
-                                                         *parts_.roles, request.method())));
+  response->set_is_refused(call.caller != nullptr &&
+                           !call.caller->MayCall(server_->CallersOf(request.method())));
   std::move(call.done)(absl::OkStatus());
 }
 

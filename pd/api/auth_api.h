@@ -14,6 +14,7 @@
 #include "common/auth/directory.h"
 #include "common/base/mutex.h"
 #include "common/env/stage.h"
+#include "common/rpc/method_binder.h"
 #include "pd/api/issuers.h"
 #include "pd/api/request_guard.h"
 #include "pd/meta/meta_store.h"
@@ -52,6 +53,8 @@ class AuthApi final : public env::Stage {
   void GetStatus(const auth::v1::GetStatusRequest& request, auth::v1::GetStatusResponse* response,
                  rpc::Done done);
 
+  // CheckCall answers for the methods of this server.
+  void SetServer(const rpc::MethodBinder* server) { server_ = server; }
   // Without TLS there are none.
   void AddStages(env::Scheduler& stages);
   IssuerKeys& issuer_keys() { return issuer_keys_; }
@@ -68,6 +71,7 @@ class AuthApi final : public env::Stage {
   absl::Status PrepareGrant(const auth::Caller* caller, auth::v1::RightsChange& change) const;
 
   const Parts parts_;
+  const rpc::MethodBinder* server_ = nullptr;
   IssuerKeys issuer_keys_;
   env::Instant next_refresh_{};
   // Held while the directory is loaded, so that an older state cannot overwrite a newer one.

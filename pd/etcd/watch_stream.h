@@ -85,12 +85,12 @@ inline void CloseWhenCutOff(std::weak_ptr<rpc::StreamControl> stream, const Shar
 
 // The last four must outlive the streams. `loop` may be null.
 template <typename Api, typename Request, typename Response>
-void BindWatchStream(rpc::MethodBinder& binder, std::string_view name,
+void BindWatchStream(rpc::MethodBinder& binder, const rpc::Method& descriptor,
                      absl::StatusOr<KeyWatch> (Api::*)(const Request&) const,
                      void (Api::*)(const KeyWatch&, const KeyHistory::Page&, Response*) const,
                      const Api* api, KeyHistory* history, const SharedKeys* keys,
                      rpc::EventLoop* loop) {
-  binder.AddStream(name, [=](std::shared_ptr<rpc::StreamControl> control) {
+  binder.AddStream(descriptor, [=](std::shared_ptr<rpc::StreamControl> control) {
     if (loop != nullptr) CloseWhenCutOff(control, keys, loop);
     return std::make_shared<WatchStream<Api, Request, Response>>(api, history, std::move(control));
   });

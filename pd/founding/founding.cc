@@ -62,7 +62,9 @@ bool Founding::IsFounded() {
   return record_.founded;
 }
 
-void Founding::Bind(rpc::MethodBinder& binder) { binder.Bind(kMethod, &Founding::Meet, this); }
+void Founding::Bind(rpc::MethodBinder& binder) {
+  binder.Bind({kMethod, auth::kPdMembers}, &Founding::Meet, this);
+}
 
 void Founding::Meet(const founding::v1::MeetRequest& request, founding::v1::MeetResponse* response,
                     rpc::Done done) {

@@ -25,9 +25,11 @@ using pdrecovery::v1::RefreshCopyRequest;
 using pdrecovery::v1::RefreshCopyResponse;
 
 void RecoveryApi::Bind(rpc::MethodBinder& binder) {
-  binder.Bind("flotilla.pdrecovery.v1.PdRecovery/RefreshCopy", &RecoveryApi::RefreshCopy, this);
-  binder.Bind("flotilla.pdrecovery.v1.PdRecovery/Plan", &RecoveryApi::Plan, this);
-  binder.Bind("flotilla.pdrecovery.v1.PdRecovery/Apply", &RecoveryApi::Apply, this);
+  binder.Bind({"flotilla.pdrecovery.v1.PdRecovery/RefreshCopy", auth::kStores},
+              &RecoveryApi::RefreshCopy, this);
+  binder.Bind({"flotilla.pdrecovery.v1.PdRecovery/Plan", auth::kAdmins}, &RecoveryApi::Plan, this);
+  binder.Bind({"flotilla.pdrecovery.v1.PdRecovery/Apply", auth::kAdmins}, &RecoveryApi::Apply,
+              this);
 }
 
 void RecoveryApi::RefreshCopy(const RefreshCopyRequest& request, RefreshCopyResponse* response,

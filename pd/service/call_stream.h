@@ -99,10 +99,10 @@ class CallStream final
 
 // `api` must outlive the streams.
 template <typename Api, typename Request, typename Response, typename Reply>
-void BindCallStream(rpc::MethodBinder& binder, std::string_view name,
+void BindCallStream(rpc::MethodBinder& binder, const rpc::Method& descriptor,
                     void (Api::*method)(const Request&, Response*, Reply), Api* api,
                     size_t max_pending) {
-  binder.AddStream(name, [=](std::shared_ptr<rpc::StreamControl> control) {
+  binder.AddStream(descriptor, [=](std::shared_ptr<rpc::StreamControl> control) {
     return std::make_shared<CallStream<Api, Request, Response, Reply>>(method, api, max_pending,
                                                                        std::move(control));
   });

@@ -11,6 +11,15 @@
 namespace flotilla::pd {
 namespace {
 
+// A method that changes something is for administrators, unless a client of the public protocol, a
+// store or a member of PD needs it. Members run backups, so they may call what a backup needs.
+using auth::kAdmins;
+using auth::kAllRoles;
+using auth::kClients;
+using auth::kPdMembers;
+using auth::kStores;
+using auth::kUsers;
+
 // Requests of one stream that may wait for their response to leave.
 constexpr size_t kMaxPendingTokenRequests = 4;
 constexpr size_t kMaxPendingKeepAlives = 64;
@@ -51,52 +60,61 @@ void SharedKeyService::AddMetrics(metrics::Samples& samples) {
 }
 
 void SharedKeyService::BindEtcd(rpc::MethodBinder& binder) {
-  binder.Bind("etcdserverpb.KV/Range", &EtcdApi::Range, &etcd_);
-  binder.Bind("etcdserverpb.KV/Put", &EtcdApi::Put, &etcd_);
-  binder.Bind("etcdserverpb.KV/DeleteRange", &EtcdApi::DeleteRange, &etcd_);
-  binder.Bind("etcdserverpb.KV/Txn", &EtcdApi::Txn, &etcd_);
-  binder.Bind("etcdserverpb.KV/Compact", &EtcdApi::Compact, &etcd_);
-  binder.Bind("etcdserverpb.Lease/LeaseGrant", &EtcdApi::LeaseGrant, &etcd_);
-  binder.Bind("etcdserverpb.Lease/LeaseRevoke", &EtcdApi::LeaseRevoke, &etcd_);
-  BindCallStream(binder, "etcdserverpb.Lease/LeaseKeepAlive", &EtcdApi::LeaseKeepAlive, &etcd_,
-                 kMaxPendingKeepAlives);
-  binder.Bind("etcdserverpb.Lease/LeaseTimeToLive", &EtcdApi::LeaseTimeToLive, &etcd_);
-  binder.Bind("etcdserverpb.Lease/LeaseLeases", &EtcdApi::LeaseLeases, &etcd_);
-  binder.Bind("etcdserverpb.Maintenance/Status", &EtcdApi::Status, &etcd_);
-  binder.AddStream("etcdserverpb.Watch/Watch", [this](std::shared_ptr<rpc::StreamControl> control) {
-    auto stream = std::make_shared<EtcdWatchStream>(&etcd_, history_, std::move(control));
-    if (loop_ != nullptr) stream->StartTicking(loop_);
-    return stream;
-  });
-  binder.Bind(kEtcdServeMethod, &EtcdRouter::Serve, &etcd_.router());
+  binder.Bind({"etcdserverpb.KV/Range", kAllRoles | kUsers}, &EtcdApi::Range, &etcd_);
+  binder.Bind({"etcdserverpb.KV/Put", kAdmins}, &EtcdApi::Put, &etcd_);
+  binder.Bind({"etcdserverpb.KV/DeleteRange", kAdmins}, &EtcdApi::DeleteRange, &etcd_);
+  binder.Bind({"etcdserverpb.KV/Txn", kAdmins}, &EtcdApi::Txn, &etcd_);
+  binder.Bind({"etcdserverpb.KV/Compact", kAdmins}, &EtcdApi::Compact, &etcd_);
+  binder.Bind({"etcdserverpb.Lease/LeaseGrant", kAdmins}, &EtcdApi::LeaseGrant, &etcd_);
+  binder.Bind({"etcdserverpb.Lease/LeaseRevoke", kAdmins}, &EtcdApi::LeaseRevoke, &etcd_);
+  BindCallStream(binder, {"etcdserverpb.Lease/LeaseKeepAlive", kAdmins}, &EtcdApi::LeaseKeepAlive,
+                 &etcd_, kMaxPendingKeepAlives);
+  binder.Bind({"etcdserverpb.Lease/LeaseTimeToLive", kAllRoles}, &EtcdApi::LeaseTimeToLive, &etcd_);
+  binder.Bind({"etcdserverpb.Lease/LeaseLeases", kAllRoles}, &EtcdApi::LeaseLeases, &etcd_);
+  binder.Bind({"etcdserverpb.Maintenance/Status", kAllRoles}, &EtcdApi::Status, &etcd_);
+  binder.AddStream(
+      {"etcdserverpb.Watch/Watch", kAllRoles}, [this](std::shared_ptr<rpc::StreamControl> control) {
+        auto stream = std::make_shared<EtcdWatchStream>(&etcd_, history_, std::move(control));
+        if (loop_ != nullptr) stream->StartTicking(loop_);
+        return stream;
+      });
+  binder.Bind({kEtcdServeMethod, kPdMembers}, &EtcdRouter::Serve, &etcd_.router());
 }
 
 void SharedKeyService::Bind(rpc::MethodBinder& binder) {
   BindEtcd(binder);
-  binder.Bind("meta_storagepb.MetaStorage/Get", &MetaStorageApi::Get, &meta_storage_);
-  binder.Bind("meta_storagepb.MetaStorage/Put", &MetaStorageApi::Put, &meta_storage_);
-  binder.Bind("meta_storagepb.MetaStorage/Delete", &MetaStorageApi::Delete, &meta_storage_);
-  BindWatchStream(binder, "meta_storagepb.MetaStorage/Watch", &MetaStorageApi::BeginWatch,
-                  &MetaStorageApi::FillChanges, &meta_storage_, history_, &keys_, loop_);
-  binder.Bind("pdpb.PD/StoreGlobalConfig", &GlobalConfigApi::StoreGlobalConfig, &global_config_);
-  binder.Bind("pdpb.PD/LoadGlobalConfig", &GlobalConfigApi::LoadGlobalConfig, &global_config_);
-  BindWatchStream(binder, "pdpb.PD/WatchGlobalConfig", &GlobalConfigApi::BeginWatch,
+  binder.Bind({"meta_storagepb.MetaStorage/Get", kAllRoles}, &MetaStorageApi::Get, &meta_storage_);
+  binder.Bind({"meta_storagepb.MetaStorage/Put", kAdmins}, &MetaStorageApi::Put, &meta_storage_);
+  binder.Bind({"meta_storagepb.MetaStorage/Delete", kAdmins}, &MetaStorageApi::Delete,
+              &meta_storage_);
+  BindWatchStream(binder, {"meta_storagepb.MetaStorage/Watch", kAllRoles},
+                  &MetaStorageApi::BeginWatch, &MetaStorageApi::FillChanges, &meta_storage_,
+                  history_, &keys_, loop_);
+  binder.Bind({"pdpb.PD/StoreGlobalConfig", kAdmins}, &GlobalConfigApi::StoreGlobalConfig,
+              &global_config_);
+  binder.Bind({"pdpb.PD/LoadGlobalConfig", kAllRoles}, &GlobalConfigApi::LoadGlobalConfig,
+              &global_config_);
+  BindWatchStream(binder, {"pdpb.PD/WatchGlobalConfig", kAllRoles}, &GlobalConfigApi::BeginWatch,
                   &GlobalConfigApi::FillChanges, &global_config_, history_, &keys_, loop_);
   BindResourceGroups(binder);
 }
 
 void SharedKeyService::BindResourceGroups(rpc::MethodBinder& binder) {
-  binder.Bind("resource_manager.ResourceManager/ListResourceGroups",
+  binder.Bind({"resource_manager.ResourceManager/ListResourceGroups", kAllRoles},
               &ResourceGroupApi::ListResourceGroups, &resource_groups_);
-  binder.Bind("resource_manager.ResourceManager/GetResourceGroup",
+  binder.Bind({"resource_manager.ResourceManager/GetResourceGroup", kAllRoles},
               &ResourceGroupApi::GetResourceGroup, &resource_groups_);
-  binder.Bind("resource_manager.ResourceManager/AddResourceGroup",
+  binder.Bind({"resource_manager.ResourceManager/AddResourceGroup", kAdmins},
               &ResourceGroupApi::AddResourceGroup, &resource_groups_);
-  binder.Bind("resource_manager.ResourceManager/ModifyResourceGroup",
+  binder.Bind({"resource_manager.ResourceManager/ModifyResourceGroup", kAdmins},
               &ResourceGroupApi::ModifyResourceGroup, &resource_groups_);
-  binder.Bind("resource_manager.ResourceManager/DeleteResourceGroup",
+  binder.Bind({"resource_manager.ResourceManager/DeleteResourceGroup", kAdmins},
               &ResourceGroupApi::DeleteResourceGroup, &resource_groups_);
-  BindCallStream(binder, "resource_manager.ResourceManager/AcquireTokenBuckets",
+  // client-go opens this stream at its start, and works without it. A user must not take TiDB's
+  // tokens.
+  BindCallStream(binder,
+                 {"resource_manager.ResourceManager/AcquireTokenBuckets",
+                  {.roles = kAllRoles.roles, .hides_refusals = true}},
                  &ResourceGroupApi::AcquireTokenBuckets, &resource_groups_,
                  kMaxPendingTokenRequests);
 }
@@ -133,6 +151,7 @@ void PdService::AddStages(env::Scheduler& stages) {
 }
 
 void PdService::Bind(rpc::MethodBinder& binder) {
+  teams_.auth.SetServer(&binder);
   BindCluster(binder);
   BindMembership(binder);
   BindRegions(binder);
@@ -143,141 +162,177 @@ void PdService::Bind(rpc::MethodBinder& binder) {
 }
 
 void PdService::BindCluster(rpc::MethodBinder& binder) {
-  binder.Bind("pdpb.PD/GetMembers", &MemberApi::GetMembers, &members_);
-  binder.Bind("pdpb.PD/GetClusterInfo", &MemberApi::GetClusterInfo, &members_);
-  BindCallStream(binder, "pdpb.PD/Tso", &TsoApi::Tso, &tso_, kMaxPendingTso);
-  binder.Bind("pdpb.PD/GetMinTS", &TsoApi::GetMinTS, &tso_);
-  binder.Bind("pdpb.PD/SetExternalTimestamp", &ExternalTimestampApi::SetExternalTimestamp,
-              &external_timestamp_);
-  binder.Bind("pdpb.PD/GetExternalTimestamp", &ExternalTimestampApi::GetExternalTimestamp,
-              &external_timestamp_);
-  binder.Bind("pdpb.PD/Bootstrap", &ClusterApi::Bootstrap, &cluster_);
-  binder.Bind("pdpb.PD/IsBootstrapped", &ClusterApi::IsBootstrapped, &cluster_);
-  binder.Bind("pdpb.PD/AllocID", &ClusterApi::AllocID, &cluster_);
-  binder.Bind("pdpb.PD/GetStore", &ClusterApi::GetStore, &cluster_);
-  binder.Bind("pdpb.PD/PutStore", &ClusterApi::PutStore, &cluster_);
-  binder.Bind("flotilla.registry.v1.StoreRegistry/Register", &StoreRegistryApi::Register,
+  binder.Bind({"pdpb.PD/GetMembers", kAllRoles | kUsers}, &MemberApi::GetMembers, &members_);
+  binder.Bind({"pdpb.PD/GetClusterInfo", kAllRoles | kUsers}, &MemberApi::GetClusterInfo,
+              &members_);
+  BindCallStream(binder,
+                 {.name = "pdpb.PD/Tso", .callers = kAllRoles | kUsers, .is_thread_safe = true},
+                 &TsoApi::Tso, &tso_, kMaxPendingTso);
+  binder.Bind({"pdpb.PD/GetMinTS", kAllRoles | kUsers}, &TsoApi::GetMinTS, &tso_);
+  binder.Bind({"pdpb.PD/SetExternalTimestamp", kAdmins},
+              &ExternalTimestampApi::SetExternalTimestamp, &external_timestamp_);
+  binder.Bind({"pdpb.PD/GetExternalTimestamp", kAllRoles},
+              &ExternalTimestampApi::GetExternalTimestamp, &external_timestamp_);
+  binder.Bind({"pdpb.PD/Bootstrap", kStores}, &ClusterApi::Bootstrap, &cluster_);
+  binder.Bind({"pdpb.PD/IsBootstrapped", kAllRoles}, &ClusterApi::IsBootstrapped, &cluster_);
+  // `flotilla recover` makes regions too.
+  binder.Bind({"pdpb.PD/AllocID", kStores | kAdmins}, &ClusterApi::AllocID, &cluster_);
+  binder.Bind({"pdpb.PD/GetStore", kAllRoles | kUsers}, &ClusterApi::GetStore, &cluster_);
+  binder.Bind({"pdpb.PD/PutStore", kStores}, &ClusterApi::PutStore, &cluster_);
+  binder.Bind({"flotilla.registry.v1.StoreRegistry/Register", kStores}, &StoreRegistryApi::Register,
               &registry_);
-  binder.Bind("flotilla.registry.v1.StoreRegistry/Sync", &StoreRegistryApi::Sync, &registry_);
-  binder.Bind("flotilla.registry.v1.StoreRegistry/SavePosition", &StoreRegistryApi::SavePosition,
+  binder.Bind({"flotilla.registry.v1.StoreRegistry/Sync", kStores}, &StoreRegistryApi::Sync,
               &registry_);
-  binder.Bind("pdpb.PD/GetAllStores", &ClusterApi::GetAllStores, &cluster_);
-  binder.Bind("pdpb.PD/StoreHeartbeat", &ClusterApi::StoreHeartbeat, &cluster_);
-  binder.Bind("pdpb.PD/GetClusterConfig", &ClusterApi::GetClusterConfig, &cluster_);
-  binder.Bind("pdpb.PD/PutClusterConfig", &ClusterApi::PutClusterConfig, &cluster_);
+  binder.Bind({"flotilla.registry.v1.StoreRegistry/SavePosition", kStores},
+              &StoreRegistryApi::SavePosition, &registry_);
+  binder.Bind({"pdpb.PD/GetAllStores", kAllRoles | kUsers}, &ClusterApi::GetAllStores, &cluster_);
+  binder.Bind({"pdpb.PD/StoreHeartbeat", kStores}, &ClusterApi::StoreHeartbeat, &cluster_);
+  binder.Bind({"pdpb.PD/GetClusterConfig", kAllRoles}, &ClusterApi::GetClusterConfig, &cluster_);
+  binder.Bind({"pdpb.PD/PutClusterConfig", kAdmins}, &ClusterApi::PutClusterConfig, &cluster_);
 }
 
 void PdService::BindMembership(rpc::MethodBinder& binder) {
-  binder.Bind("flotilla.membership.v1.Membership/Join", &MembershipApi::Join, &membership_);
-  binder.Bind("flotilla.membership.v1.Membership/GetMembers", &MembershipApi::GetMembers,
+  binder.Bind({"flotilla.membership.v1.Membership/Join", kPdMembers}, &MembershipApi::Join,
               &membership_);
-  binder.Bind("flotilla.membership.v1.Membership/RemoveMember", &MembershipApi::RemoveMember,
-              &membership_);
-  binder.Bind("flotilla.membership.v1.Membership/TransferLeader", &MembershipApi::TransferLeader,
-              &membership_);
+  binder.Bind({"flotilla.membership.v1.Membership/GetMembers", kAllRoles | kUsers},
+              &MembershipApi::GetMembers, &membership_);
+  binder.Bind({"flotilla.membership.v1.Membership/RemoveMember", kAdmins},
+              &MembershipApi::RemoveMember, &membership_);
+  binder.Bind({"flotilla.membership.v1.Membership/TransferLeader", kAdmins},
+              &MembershipApi::TransferLeader, &membership_);
 }
 
 void PdService::BindRegions(rpc::MethodBinder& binder) {
-  binder.AddStream("pdpb.PD/RegionHeartbeat", [this](std::shared_ptr<rpc::StreamControl> control) {
-    auto stream = std::make_shared<HeartbeatStream>(&heartbeats_, std::move(control));
-    heartbeats_.OnOpened(stream);
-    return stream;
-  });
-  binder.Bind("pdpb.PD/GetRegion", &RegionApi::GetRegion, &regions_);
-  binder.Bind("pdpb.PD/GetPrevRegion", &RegionApi::GetPrevRegion, &regions_);
-  binder.Bind("pdpb.PD/GetRegionByID", &RegionApi::GetRegionByID, &regions_);
-  BindCallStream(binder, "pdpb.PD/QueryRegion", &RegionApi::QueryRegion, &regions_,
-                 kMaxPendingQueries);
-  binder.Bind("pdpb.PD/ScanRegions", &RegionApi::ScanRegions, &regions_);
-  binder.Bind("pdpb.PD/BatchScanRegions", &RegionApi::BatchScanRegions, &regions_);
-  binder.Bind("pdpb.PD/AskBatchSplit", &SplitApi::AskBatchSplit, &splits_);
-  binder.Bind("pdpb.PD/ReportBatchSplit", &SplitApi::ReportBatchSplit, &splits_);
-  binder.Bind("pdpb.PD/SplitRegions", &SplitApi::SplitRegions, &splits_);
-  binder.Bind("pdpb.PD/ScatterRegion", &SplitApi::ScatterRegion, &splits_);
-  binder.Bind("pdpb.PD/SplitAndScatterRegions", &SplitApi::SplitAndScatterRegions, &splits_);
-  binder.Bind("pdpb.PD/GetOperator", &SplitApi::GetOperator, &splits_);
+  binder.AddStream(
+      {"pdpb.PD/RegionHeartbeat", kStores}, [this](std::shared_ptr<rpc::StreamControl> control) {
+        auto stream = std::make_shared<HeartbeatStream>(&heartbeats_, std::move(control));
+        heartbeats_.OnOpened(stream);
+        return stream;
+      });
+  binder.Bind({"pdpb.PD/GetRegion", kAllRoles | kUsers}, &RegionApi::GetRegion, &regions_);
+  binder.Bind({"pdpb.PD/GetPrevRegion", kAllRoles | kUsers}, &RegionApi::GetPrevRegion, &regions_);
+  binder.Bind({"pdpb.PD/GetRegionByID", kAllRoles | kUsers}, &RegionApi::GetRegionByID, &regions_);
+  BindCallStream(binder, {"pdpb.PD/QueryRegion", kAllRoles | kUsers}, &RegionApi::QueryRegion,
+                 &regions_, kMaxPendingQueries);
+  binder.Bind({"pdpb.PD/ScanRegions", kAllRoles | kUsers}, &RegionApi::ScanRegions, &regions_);
+  binder.Bind({"pdpb.PD/BatchScanRegions", kAllRoles | kUsers}, &RegionApi::BatchScanRegions,
+              &regions_);
+  binder.Bind({"pdpb.PD/AskBatchSplit", kStores}, &SplitApi::AskBatchSplit, &splits_);
+  binder.Bind({"pdpb.PD/ReportBatchSplit", kStores}, &SplitApi::ReportBatchSplit, &splits_);
+  binder.Bind({"pdpb.PD/SplitRegions", kAdmins}, &SplitApi::SplitRegions, &splits_);
+  // client-go splits regions at the stores and scatters them in one call.
+  binder.Bind({"pdpb.PD/ScatterRegion", kClients | kUsers}, &SplitApi::ScatterRegion, &splits_);
+  binder.Bind({"pdpb.PD/SplitAndScatterRegions", kAdmins}, &SplitApi::SplitAndScatterRegions,
+              &splits_);
+  binder.Bind({"pdpb.PD/GetOperator", kAllRoles | kUsers}, &SplitApi::GetOperator, &splits_);
 }
 
 void PdService::BindGc(rpc::MethodBinder& binder) {
-  binder.Bind("pdpb.PD/GetGCSafePoint", &GcApi::GetGCSafePoint, &gc_);
-  binder.Bind("pdpb.PD/UpdateGCSafePoint", &GcApi::UpdateGCSafePoint, &gc_);
-  binder.Bind("pdpb.PD/UpdateServiceGCSafePoint", &GcApi::UpdateServiceGCSafePoint, &gc_);
-  binder.Bind("pdpb.PD/AdvanceGCSafePoint", &GcApi::AdvanceGCSafePoint, &gc_);
-  binder.Bind("pdpb.PD/AdvanceTxnSafePoint", &GcApi::AdvanceTxnSafePoint, &gc_);
-  binder.Bind("pdpb.PD/SetGCBarrier", &GcApi::SetGCBarrier, &gc_);
-  binder.Bind("pdpb.PD/DeleteGCBarrier", &GcApi::DeleteGCBarrier, &gc_);
-  binder.Bind("pdpb.PD/GetGCState", &GcApi::GetGCState, &gc_);
-  binder.Bind("flotilla.gc.v1.GcAdmin/GetStatus", &GcApi::GetStatus, &gc_);
-  binder.Bind("flotilla.gc.v1.GcAdmin/Run", &GcApi::Run, &gc_);
-  binder.Bind("flotilla.gc.v1.GcAdmin/Resume", &GcApi::Resume, &gc_);
+  binder.Bind({"pdpb.PD/GetGCSafePoint", kAllRoles | kUsers}, &GcApi::GetGCSafePoint, &gc_);
+  binder.Bind({"pdpb.PD/UpdateGCSafePoint", kAdmins}, &GcApi::UpdateGCSafePoint, &gc_);
+  binder.Bind({"pdpb.PD/UpdateServiceGCSafePoint", kClients | kUsers},
+              &GcApi::UpdateServiceGCSafePoint, &gc_);
+  binder.Bind({"pdpb.PD/AdvanceGCSafePoint", kAdmins}, &GcApi::AdvanceGCSafePoint, &gc_);
+  binder.Bind({"pdpb.PD/AdvanceTxnSafePoint", kAdmins}, &GcApi::AdvanceTxnSafePoint, &gc_);
+  binder.Bind({"pdpb.PD/SetGCBarrier", kClients | kPdMembers | kUsers}, &GcApi::SetGCBarrier, &gc_);
+  binder.Bind({"pdpb.PD/DeleteGCBarrier", kClients | kPdMembers | kUsers}, &GcApi::DeleteGCBarrier,
+              &gc_);
+  binder.Bind({"pdpb.PD/GetGCState", kAllRoles | kUsers}, &GcApi::GetGCState, &gc_);
+  binder.Bind({"flotilla.gc.v1.GcAdmin/GetStatus", kAllRoles | kUsers}, &GcApi::GetStatus, &gc_);
+  binder.Bind({"flotilla.gc.v1.GcAdmin/Run", kAdmins}, &GcApi::Run, &gc_);
+  binder.Bind({"flotilla.gc.v1.GcAdmin/Resume", kAdmins}, &GcApi::Resume, &gc_);
 }
 
 void PdService::BindSteering(rpc::MethodBinder& binder) {
-  binder.Bind("flotilla.steering.v1.Steering/StartOperator", &OperatorApi::StartOperator,
+  binder.Bind({"flotilla.steering.v1.Steering/StartOperator", kAdmins}, &OperatorApi::StartOperator,
               &operators_);
-  binder.Bind("flotilla.steering.v1.Steering/GetOperatorPreview", &OperatorApi::GetOperatorPreview,
+  binder.Bind({"flotilla.steering.v1.Steering/GetOperatorPreview", kAllRoles},
+              &OperatorApi::GetOperatorPreview, &operators_);
+  binder.Bind({"flotilla.steering.v1.Steering/GetOperators", kAllRoles}, &OperatorApi::GetOperators,
               &operators_);
-  binder.Bind("flotilla.steering.v1.Steering/GetOperators", &OperatorApi::GetOperators,
-              &operators_);
-  binder.Bind("flotilla.steering.v1.Steering/CancelOperator", &OperatorApi::CancelOperator,
-              &operators_);
-  binder.Bind("flotilla.steering.v1.Steering/GetStores", &StoreSteeringApi::GetStores, &stores_);
-  binder.Bind("flotilla.steering.v1.Steering/UpdateStore", &StoreSteeringApi::UpdateStore,
+  binder.Bind({"flotilla.steering.v1.Steering/CancelOperator", kAdmins},
+              &OperatorApi::CancelOperator, &operators_);
+  binder.Bind({"flotilla.steering.v1.Steering/GetStores", kAllRoles}, &StoreSteeringApi::GetStores,
               &stores_);
-  binder.Bind("flotilla.steering.v1.Steering/RemoveStore", &StoreSteeringApi::RemoveStore,
-              &stores_);
-  binder.Bind("flotilla.steering.v1.Steering/GetRegionSizes", &RegionApi::GetRegionSizes,
+  binder.Bind({"flotilla.steering.v1.Steering/UpdateStore", kAdmins},
+              &StoreSteeringApi::UpdateStore, &stores_);
+  binder.Bind({"flotilla.steering.v1.Steering/RemoveStore", kAdmins},
+              &StoreSteeringApi::RemoveStore, &stores_);
+  binder.Bind({"flotilla.steering.v1.Steering/GetRegionSizes", kAllRoles | kUsers},
+              &RegionApi::GetRegionSizes, &regions_);
+  binder.Bind({"flotilla.steering.v1.Steering/GetHotKeys", kClients | kUsers},
+              &RegionApi::GetHotKeys, &regions_);
+  binder.Bind({"flotilla.steering.v1.Steering/GetRingPlan", kAllRoles}, &RegionApi::GetRingPlan,
               &regions_);
-  binder.Bind("flotilla.steering.v1.Steering/GetHotKeys", &RegionApi::GetHotKeys, &regions_);
-  binder.Bind("flotilla.steering.v1.Steering/GetRingPlan", &RegionApi::GetRingPlan, &regions_);
-  binder.Bind("flotilla.steering.v1.Steering/GetSchedulers", &PolicyApi::GetSchedulers, &policies_);
-  binder.Bind("flotilla.steering.v1.Steering/SetScheduler", &PolicyApi::SetScheduler, &policies_);
-  binder.Bind("flotilla.steering.v1.Steering/GetPlacementRules", &PolicyApi::GetPlacementRules,
+  binder.Bind({"flotilla.steering.v1.Steering/GetSchedulers", kAllRoles}, &PolicyApi::GetSchedulers,
               &policies_);
-  binder.Bind("flotilla.steering.v1.Steering/SetPlacementRule", &PolicyApi::SetPlacementRule,
+  binder.Bind({"flotilla.steering.v1.Steering/SetScheduler", kAdmins}, &PolicyApi::SetScheduler,
               &policies_);
-  binder.Bind("flotilla.steering.v1.Steering/DeletePlacementRule", &PolicyApi::DeletePlacementRule,
+  binder.Bind({"flotilla.steering.v1.Steering/GetPlacementRules", kAllRoles},
+              &PolicyApi::GetPlacementRules, &policies_);
+  binder.Bind({"flotilla.steering.v1.Steering/SetPlacementRule", kAdmins},
+              &PolicyApi::SetPlacementRule, &policies_);
+  binder.Bind({"flotilla.steering.v1.Steering/DeletePlacementRule", kAdmins},
+              &PolicyApi::DeletePlacementRule, &policies_);
+  binder.Bind({"flotilla.steering.v1.Steering/GetOptions", kAllRoles}, &PolicyApi::GetOptions,
               &policies_);
-  binder.Bind("flotilla.steering.v1.Steering/GetOptions", &PolicyApi::GetOptions, &policies_);
-  binder.Bind("flotilla.steering.v1.Steering/SetOptions", &PolicyApi::SetOptions, &policies_);
+  binder.Bind({"flotilla.steering.v1.Steering/SetOptions", kAdmins}, &PolicyApi::SetOptions,
+              &policies_);
 }
 
 void PdService::BindOthers(rpc::MethodBinder& binder) {
-  binder.Bind("keyspacepb.Keyspace/LoadKeyspace", &KeyspaceApi::LoadKeyspace, &keyspaces_);
-  binder.Bind("keyspacepb.Keyspace/LoadKeyspaceByID", &KeyspaceApi::LoadKeyspaceByID, &keyspaces_);
-  binder.Bind("keyspacepb.Keyspace/UpdateKeyspaceState", &KeyspaceApi::UpdateKeyspaceState,
+  binder.Bind({"keyspacepb.Keyspace/LoadKeyspace", kAllRoles | kUsers}, &KeyspaceApi::LoadKeyspace,
               &keyspaces_);
-  binder.Bind("keyspacepb.Keyspace/GetAllKeyspaces", &KeyspaceApi::GetAllKeyspaces, &keyspaces_);
-  binder.Bind("flotilla.keyspace.v1.KeyspaceAdmin/CreateKeyspace", &KeyspaceApi::CreateKeyspace,
-              &keyspaces_);
-  binder.Bind("flotilla.keyspace.v1.KeyspaceAdmin/DeleteKeyspace", &KeyspaceApi::DeleteKeyspace,
-              &keyspaces_);
-  binder.Bind("flotilla.keyspace.v1.KeyspaceAdmin/GetDeletion", &KeyspaceApi::GetDeletion,
-              &keyspaces_);
-  binder.Bind("flotilla.keyspace.v1.KeyspaceAdmin/GetSuccession", &KeyspaceApi::GetSuccession,
-              &keyspaces_);
-  binder.Bind("flotilla.liveness.v1.Liveness/Ping", &ClusterApi::Ping, &cluster_);
-  binder.Bind("flotilla.audit.v1.AuditLog/GetEntries", &AuditApi::GetEntries, &teams_.audit);
-  binder.Bind("flotilla.audit.v1.AuditLog/Append", &AuditApi::Append, &teams_.audit);
-  binder.Bind("flotilla.auth.v1.Auth/Get", &AuthApi::Get, &teams_.auth);
-  binder.Bind("flotilla.auth.v1.Auth/CheckCall", &AuthApi::CheckCall, &teams_.auth);
-  binder.Bind("flotilla.auth.v1.Auth/GetStatus", &AuthApi::GetStatus, &teams_.auth);
-  binder.Bind("flotilla.auth.v1.Auth/Change", &AuthApi::Change, &teams_.auth);
-  binder.Bind("flotilla.auth.v1.Auth/GetSpread", &AuthApi::GetSpread, &teams_.auth);
-  binder.Bind("flotilla.auth.v1.Auth/Follow", &AuthApi::Follow, &teams_.auth);
-  binder.Bind("flotilla.usage.v1.Usage/GetUsage", &UsageApi::GetUsage, &teams_.usage);
-  binder.Bind("flotilla.usage.v1.Usage/SetQuota", &UsageApi::SetQuota, &teams_.usage);
-  binder.Bind("flotilla.usage.v1.Usage/Report", &UsageApi::Report, &teams_.usage);
-  binder.Bind("flotilla.backup.v1.BackupJobs/GetJobs", &BackupJobsApi::GetJobs, &backups_);
-  binder.Bind("flotilla.backup.v1.BackupJobs/ChangeJobs", &BackupJobsApi::ChangeJobs, &backups_);
-  binder.Bind("flotilla.backup.v1.BackupJobs/RecordBackup", &BackupJobsApi::RecordBackup,
+  binder.Bind({"keyspacepb.Keyspace/LoadKeyspaceByID", kAllRoles | kUsers},
+              &KeyspaceApi::LoadKeyspaceByID, &keyspaces_);
+  binder.Bind({"keyspacepb.Keyspace/UpdateKeyspaceState", kAdmins},
+              &KeyspaceApi::UpdateKeyspaceState, &keyspaces_);
+  binder.Bind({"keyspacepb.Keyspace/GetAllKeyspaces", kAllRoles | kUsers},
+              &KeyspaceApi::GetAllKeyspaces, &keyspaces_);
+  binder.Bind({"flotilla.keyspace.v1.KeyspaceAdmin/CreateKeyspace", kAdmins},
+              &KeyspaceApi::CreateKeyspace, &keyspaces_);
+  binder.Bind({"flotilla.keyspace.v1.KeyspaceAdmin/DeleteKeyspace", kAdmins},
+              &KeyspaceApi::DeleteKeyspace, &keyspaces_);
+  binder.Bind({"flotilla.keyspace.v1.KeyspaceAdmin/GetDeletion", kAdmins},
+              &KeyspaceApi::GetDeletion, &keyspaces_);
+  binder.Bind({"flotilla.keyspace.v1.KeyspaceAdmin/GetSuccession", kAllRoles | kUsers},
+              &KeyspaceApi::GetSuccession, &keyspaces_);
+  binder.Bind({"flotilla.liveness.v1.Liveness/Ping", kStores}, &ClusterApi::Ping, &cluster_);
+  binder.Bind({"flotilla.audit.v1.AuditLog/GetEntries", kAdmins}, &AuditApi::GetEntries,
+              &teams_.audit);
+  binder.Bind({"flotilla.audit.v1.AuditLog/Append", kPdMembers}, &AuditApi::Append, &teams_.audit);
+  binder.Bind({"flotilla.auth.v1.Auth/Get", kAdmins | kPdMembers | kUsers}, &AuthApi::Get,
+              &teams_.auth);
+  binder.Bind({"flotilla.auth.v1.Auth/CheckCall", kAllRoles | kUsers}, &AuthApi::CheckCall,
+              &teams_.auth);
+  binder.Bind({"flotilla.auth.v1.Auth/GetStatus", kAllRoles}, &AuthApi::GetStatus, &teams_.auth);
+  binder.Bind({"flotilla.auth.v1.Auth/Change", kAdmins | kUsers}, &AuthApi::Change, &teams_.auth);
+  binder.Bind({"flotilla.auth.v1.Auth/GetSpread", kAdmins | kPdMembers | kUsers},
+              &AuthApi::GetSpread, &teams_.auth);
+  binder.Bind(
+      {.name = "flotilla.auth.v1.Auth/Follow", .callers = kStores, .logs_slow_calls = false},
+      &AuthApi::Follow, &teams_.auth);
+  binder.Bind({"flotilla.usage.v1.Usage/GetUsage", kAllRoles | kUsers}, &UsageApi::GetUsage,
+              &teams_.usage);
+  binder.Bind({"flotilla.usage.v1.Usage/SetQuota", kAdmins}, &UsageApi::SetQuota, &teams_.usage);
+  binder.Bind({"flotilla.usage.v1.Usage/Report", kStores}, &UsageApi::Report, &teams_.usage);
+  binder.Bind({"flotilla.backup.v1.BackupJobs/GetJobs", kAllRoles}, &BackupJobsApi::GetJobs,
               &backups_);
-  binder.Bind("flotilla.repair.v1.Repair/DeclareLost", &RepairApi::DeclareLost, &repairs_);
-  binder.Bind("flotilla.recovery.v1.StoreLoss/GiveUpStores", &RepairApi::GiveUpStores, &repairs_);
-  binder.Bind("flotilla.repair.v1.Repair/RebuildReplica", &RepairApi::RebuildReplica, &repairs_);
-  binder.Bind("flotilla.repair.v1.Repair/ReportCheck", &RepairApi::ReportCheck, &repairs_);
-  binder.Bind("flotilla.repair.v1.Repair/GetChecks", &RepairApi::GetChecks, &repairs_);
-  binder.Bind("etcdserverpb.Cluster/MemberList", &MemberApi::MemberList, &members_);
+  binder.Bind({"flotilla.backup.v1.BackupJobs/ChangeJobs", kAdmins}, &BackupJobsApi::ChangeJobs,
+              &backups_);
+  binder.Bind({"flotilla.backup.v1.BackupJobs/RecordBackup", kClients | kPdMembers},
+              &BackupJobsApi::RecordBackup, &backups_);
+  binder.Bind({"flotilla.repair.v1.Repair/DeclareLost", kAdmins}, &RepairApi::DeclareLost,
+              &repairs_);
+  binder.Bind({"flotilla.recovery.v1.StoreLoss/GiveUpStores", kAdmins}, &RepairApi::GiveUpStores,
+              &repairs_);
+  binder.Bind({"flotilla.repair.v1.Repair/RebuildReplica", kAdmins}, &RepairApi::RebuildReplica,
+              &repairs_);
+  binder.Bind({"flotilla.repair.v1.Repair/ReportCheck", kStores}, &RepairApi::ReportCheck,
+              &repairs_);
+  binder.Bind({"flotilla.repair.v1.Repair/GetChecks", kAllRoles}, &RepairApi::GetChecks, &repairs_);
+  binder.Bind({"etcdserverpb.Cluster/MemberList", kAllRoles | kUsers}, &MemberApi::MemberList,
+              &members_);
 }
 
 }  // namespace flotilla::pd

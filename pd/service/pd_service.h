@@ -1,4 +1,4 @@
-// All RPCs of PD, bound to their handlers: one line per RPC.
+// All RPCs of PD, each with its callers and its handler.
 #ifndef FLOTILLA_PD_SERVICE_PD_SERVICE_H_
 #define FLOTILLA_PD_SERVICE_PD_SERVICE_H_
 

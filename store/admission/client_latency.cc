@@ -27,13 +27,16 @@ double P99(const std::vector<uint64_t>& counts) {
 
 }  // namespace
 
-ClientLatency::ClientLatency(std::vector<const metrics::Histogram*> latencies,
-                             const env::Clock* clock)
-    : latencies_(std::move(latencies)),
-      clock_(clock),
+ClientLatency::ClientLatency(const env::Clock* clock)
+    : clock_(clock),
       asked_(clock->Now() - kPause),
-      counts_(Count()),
       usual_p99_(std::numeric_limits<double>::infinity()) {}
+
+void ClientLatency::Watch(std::vector<const metrics::Histogram*> latencies) {
+  MutexLock lock(mutex_);
+  latencies_ = std::move(latencies);
+  counts_ = Count();
+}
 
 bool ClientLatency::IsUsual() {
   MutexLock lock(mutex_);

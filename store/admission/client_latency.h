@@ -34,9 +34,11 @@ class ClientLatency final : public env::Stage {
   // Clients notice a p99 of twice the usual one: throttling must start before that.
   static constexpr double kTolerated = 1.5;
 
+  // `clock` must outlive it.
+  explicit ClientLatency(const env::Clock* clock);
   // `latencies` must measure requests of similar cost, so not scans, with the buckets of
-  // metrics::LatencyBounds. They and `clock` must outlive it.
-  ClientLatency(std::vector<const metrics::Histogram*> latencies, const env::Clock* clock);
+  // metrics::LatencyBounds. They must outlive it.
+  void Watch(std::vector<const metrics::Histogram*> latencies);
 
   // False while the p99 latency is more than kTolerated times the usual one.
   bool IsUsual();
@@ -49,13 +51,13 @@ class ClientLatency final : public env::Stage {
   // By bucket.
   using Counts = std::vector<uint64_t>;
 
-  Counts Count() const;
+  Counts Count() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   // The p99 of the requests since `counts_`, which then advances; nullopt if there are too few.
   std::optional<double> TakeP99(uint64_t min_requests) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
-  const std::vector<const metrics::Histogram*> latencies_;
   const env::Clock* const clock_;
   Mutex mutex_;
+  std::vector<const metrics::Histogram*> latencies_ ABSL_GUARDED_BY(mutex_);
   env::Instant asked_ ABSL_GUARDED_BY(mutex_);
   env::Instant judged_ ABSL_GUARDED_BY(mutex_);
   Counts counts_ ABSL_GUARDED_BY(mutex_);  // As of the last judgement.

@@ -12,6 +12,7 @@
 #include "common/env/process.h"
 #include "common/errors/errors.h"
 #include "store/operation/fence.h"
+#include "store/request/method.h"
 #include "store/txn/imported_version.h"
 
 namespace flotilla::store {
@@ -107,14 +108,34 @@ BackupApi::BackupApi(const KvDependencies& store, const KvLimits& limits, const 
       imported_(parts.metrics->AddCounter("flotilla_store_restore_bytes_total",
                                           "Rows that this store has proposed for restores")) {}
 
-void BackupApi::Bind(rpc::MethodBinder& binder) {
-  binder.Bind("flotilla.backup.v1.Backups/Export", &BackupApi::Export, this);
-  binder.Bind("flotilla.backup.v1.Backups/ChangeFence", &BackupApi::ChangeFence, this);
-  binder.Bind("flotilla.backup.v1.Backups/Import", &BackupApi::Import, this);
+void BackupApi::AddMethods(Methods& methods) {
+  const auto audit_fence = [](const backup::v1::FenceRequest& request, AuditedRequest& audit) {
+    using backup::v1::Fence;
+    const Fence& fence = request.wanted();
+    if (fence.phase() == Fence::COPYING)
+      audit.Destroy("mirror into", "from cluster", fence.backup_id());
+    if (fence.phase() == Fence::CLEARING || fence.phase() == Fence::WRITING) {
+      audit.Destroy("restore into", "from backup", fence.backup_id());
+    }
+  };
+  methods.Add(&BackupApi::Export, this,
+              {"flotilla.backup.v1.Backups/Export", kApplications | auth::kPdMembers,
+               WorkClass::kCopy, ItsRange<auth::kRead>});
+  methods.Add(&BackupApi::ChangeFence, this,
+              {.name = "flotilla.backup.v1.Backups/ChangeFence",
+               .callers = auth::kAdmins,
+               .work = WorkClass::kControl,
+               .keys = ItsRange<auth::kOwner>,
+               .audit = audit_fence,
+               .destroys = [](auto& request, auto&) {
+                 return request.has_wanted() && !request.range().start_key().empty();
+               }});
+  methods.Add(&BackupApi::Import, this,
+              {"flotilla.backup.v1.Backups/Import", auth::kAdmins, WorkClass::kControl});
 }
 
 void BackupApi::Export(const backup::v1::ExportRequest& request,
-                       backup::v1::ExportResponse* response, rpc::Done done) {
+                       backup::v1::ExportResponse* response, Responder done) {
   parts_.pieces->Read(request, response, std::move(done), [this, &request, response] {
     return std::make_unique<ExportSink>(request, response, &exported_);
   });
@@ -160,7 +181,7 @@ absl::StatusOr<std::string> BackupApi::FenceCommandFor(const backup::v1::FenceRe
 }
 
 void BackupApi::ChangeFence(const backup::v1::FenceRequest& request,
-                            backup::v1::FenceResponse* response, rpc::Done done) {
+                            backup::v1::FenceResponse* response, Responder done) {
   if (!runner_.IsOfCluster(request.context(), done)) return;
   if (absl::Status status = CheckContext(request.context(), request.transactional());
       !status.ok() && !request.is_for_region()) {
@@ -176,7 +197,7 @@ void BackupApi::ChangeFence(const backup::v1::FenceRequest& request,
 }
 
 void BackupApi::ChangeFenceOf(const RegionViewPtr& view, const backup::v1::FenceRequest& request,
-                              backup::v1::FenceResponse* response, rpc::Done done) {
+                              backup::v1::FenceResponse* response, Responder done) {
   *response->mutable_fence() = backup::FenceOf(view->region.meta());
   response->set_max_entry_bytes(max_entry_bytes_);
   if (store_.tables->is_enabled()) response->set_max_table_bytes(parts_.max_table_bytes);
@@ -196,7 +217,7 @@ void BackupApi::ChangeFenceOf(const RegionViewPtr& view, const backup::v1::Fence
       return Reply(WithoutDataLoss(status), response, std::move(done));
     }
     runner_.Propose(request.context(), *view, ProposalOf(std::move(command), false), response,
-                    {std::move(done)}, [&request, response](const multiraft::Applied&) {
+                    std::move(done), [&request, response](const multiraft::Applied&) {
                       *response->mutable_fence() = request.wanted();
                     });
   };
@@ -263,7 +284,7 @@ absl::StatusOr<std::string> BackupApi::WriteFor(const backup::v1::ImportRequest&
 }
 
 void BackupApi::Import(const backup::v1::ImportRequest& request,
-                       backup::v1::ImportResponse* response, rpc::Done done) {
+                       backup::v1::ImportResponse* response, Responder done) {
   if (!runner_.IsOfCluster(request.context(), done)) return;
   // Without a permit, the view may have an older fence than the client has set.
   auto serve = [this, &request, response,
@@ -284,7 +305,7 @@ void BackupApi::Import(const backup::v1::ImportRequest& request,
 
 // It takes one turn, so that the rows of only one request for each thread are decompressed.
 void BackupApi::ImportInto(const RegionView& view, const backup::v1::ImportRequest& request,
-                           backup::v1::ImportResponse* response, rpc::Done done) {
+                           backup::v1::ImportResponse* response, Responder done) {
   absl::StatusOr<std::string> write = WriteFor(request, view.region);
   if (!write.ok()) return Reply(write.status(), response, std::move(done));
   multiraft::Proposal proposal = ProposalOf(*std::move(write), true);
@@ -292,7 +313,7 @@ void BackupApi::ImportInto(const RegionView& view, const backup::v1::ImportReque
     proposal.command = store_.tables->ConvertNow(std::move(proposal.command));
     proposal.own_entry = true;
   }
-  runner_.Propose(request.context(), view, std::move(proposal), response, {std::move(done)},
+  runner_.Propose(request.context(), view, std::move(proposal), response, std::move(done),
                   [](const multiraft::Applied&) {});
 }
 

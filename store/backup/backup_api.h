@@ -7,7 +7,6 @@
 #define FLOTILLA_STORE_BACKUP_BACKUP_API_H_
 
 #include "common/metrics/registry.h"
-#include "common/rpc/method_binder.h"
 #include "flotilla/backup.pb.h"
 #include "store/format/cluster_version.h"
 #include "store/kv/piece_reader.h"
@@ -30,13 +29,13 @@ class BackupApi {
   };
   BackupApi(const KvDependencies& store, const KvLimits& limits, const Parts& parts);
 
-  void Bind(rpc::MethodBinder& binder);
+  void AddMethods(Methods& methods);
   void Export(const backup::v1::ExportRequest& request, backup::v1::ExportResponse* response,
-              rpc::Done done);
+              Responder done);
   void ChangeFence(const backup::v1::FenceRequest& request, backup::v1::FenceResponse* response,
-                   rpc::Done done);
+                   Responder done);
   void Import(const backup::v1::ImportRequest& request, backup::v1::ImportResponse* response,
-              rpc::Done done);
+              Responder done);
 
  private:
   absl::Status CheckContext(const kvrpcpb::Context& context, bool is_transactional) const;
@@ -45,12 +44,12 @@ class BackupApi {
                                               const Region& region,
                                               const std::vector<KeyRange>& ranges) const;
   void ChangeFenceOf(const RegionViewPtr& view, const backup::v1::FenceRequest& request,
-                     backup::v1::FenceResponse* response, rpc::Done done);
+                     backup::v1::FenceResponse* response, Responder done);
   absl::Status CheckWriting(const backup::v1::ImportRequest& request, const Region& region) const;
   absl::StatusOr<std::string> WriteFor(const backup::v1::ImportRequest& request,
                                        const Region& region) const;
   void ImportInto(const RegionView& view, const backup::v1::ImportRequest& request,
-                  backup::v1::ImportResponse* response, rpc::Done done);
+                  backup::v1::ImportResponse* response, Responder done);
 
   const KvDependencies store_;
   const RequestRunner runner_;

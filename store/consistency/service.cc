@@ -96,7 +96,10 @@ void ConsistencyService::AddStages(env::Scheduler& scheduler) {
 }
 
 void ConsistencyService::Bind(rpc::MethodBinder& binder) {
-  binder.Bind("flotilla.repair.v1.Consistency/CheckRegion", &CheckApi::CheckRegion, &api_);
+  binder.Bind({.name = "flotilla.repair.v1.Consistency/CheckRegion",
+               .callers = auth::kAdmins,
+               .logs_slow_calls = false},
+              &CheckApi::CheckRegion, &api_);
 }
 
 void ConsistencyService::Answer(const HashTask& task, const HashReport& report) {

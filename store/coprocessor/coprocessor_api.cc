@@ -17,6 +17,7 @@
 #include "common/rpc/parsing_cost.h"
 #include "store/coprocessor/row_source.h"
 #include "store/kv/scan.h"
+#include "store/request/method.h"
 #include "store/tidb/plan/plan.h"
 #include "store/txn/scan.h"
 
@@ -291,16 +292,15 @@ CoprocessorApi::CoprocessorApi(const KvDependencies& store, const KvLimits& limi
 
 CoprocessorApi::~CoprocessorApi() = default;
 
+void CoprocessorApi::AddMethods(Methods& methods) {
+  methods.Add(&CoprocessorApi::Coprocessor, this,
+              {"tikvpb.Tikv/Coprocessor", kApplications, WorkClass::kScan, ItsRange<auth::kRead>});
+}
+
 void CoprocessorApi::Coprocessor(const coprocessor::Request& request,
-                                 coprocessor::Response* response, rpc::Done done) {
+                                 coprocessor::Response* response, Responder done) {
   auto reservation = PlanReservation::Make(request, shared_->store.in_flight);
   if (!reservation.ok()) return Reply(reservation.status(), response, std::move(done));
-  if (*reservation != nullptr) [[unlikely]] {
-    done = [held = *std::move(reservation), done = std::move(done)](absl::Status status) mutable {
-      held.reset();
-      std::move(done)(std::move(status));
-    };
-  }
   const auto prepare = [&](TxnRead& read) -> absl::Status {
     read.version = request.start_ts();
     read.executor = executor_;
@@ -327,7 +327,8 @@ void CoprocessorApi::Coprocessor(const coprocessor::Request& request,
     return absl::OkStatus();
   };
   const Job::Call call{&request, response, shared_->store.clock->Now()};
-  const auto open = [this, call](const TxnRead& read, RegionSnapshot& snapshot) {
+  const auto open = [this, call, held = std::shared_ptr(*std::move(reservation))](
+                        const TxnRead& read, RegionSnapshot& snapshot) {
     return Job::Open(*shared_, call, read, snapshot);
   };
   txn_->Read(request, response, std::move(done), prepare, open);

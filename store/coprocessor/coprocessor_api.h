@@ -20,8 +20,10 @@ class CoprocessorApi {
                  metrics::Registry* metrics, ReadExecutor* executor = nullptr);
   ~CoprocessorApi();
 
+  void AddMethods(Methods& methods);
+
   void Coprocessor(const coprocessor::Request& request, coprocessor::Response* response,
-                   rpc::Done done);
+                   Responder done);
 
  private:
   struct Shared;

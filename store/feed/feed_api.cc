@@ -8,6 +8,7 @@
 #include "common/base/status_macros.h"
 #include "common/errors/errors.h"
 #include "store/feed/change_job.h"
+#include "store/request/method.h"
 
 namespace flotilla::store {
 namespace {
@@ -40,9 +41,20 @@ void FeedApi::SetWaker(env::Waker* waker) {
   written_.SetWaker(waker);
 }
 
-void FeedApi::Bind(rpc::MethodBinder& binder) {
-  binder.Bind("flotilla.feed.v1.Feeds/Read", &FeedApi::Read, this);
-  binder.Bind("flotilla.feed.v1.Feeds/Wait", &FeedApi::Wait, this);
+void FeedApi::AddMethods(Methods& methods) {
+  // A feed ignores those keys of a bookmark that lie outside its range.
+  methods.Add(&FeedApi::Read, this,
+              {.name = "flotilla.feed.v1.Feeds/Read",
+               .callers = kApplications | auth::kPdMembers,
+               .work = WorkClass::kCopy,
+               .keys = ItsRange<auth::kRead>,
+               .is_thread_safe = false});
+  methods.Add(&FeedApi::Wait, this,
+              {.name = "flotilla.feed.v1.Feeds/Wait",
+               .callers = kApplications | auth::kPdMembers,
+               .work = WorkClass::kWait,
+               .keys = ItsRange<auth::kRead>,
+               .is_thread_safe = false});
 }
 
 absl::Status FeedApi::Prepare(const feed::v1::ReadRequest& request, TxnRead& read) const {
@@ -73,11 +85,15 @@ absl::Status FeedApi::Prepare(const feed::v1::ReadRequest& request, TxnRead& rea
 }
 
 void FeedApi::Read(const feed::v1::ReadRequest& request, feed::v1::ReadResponse* response,
-                   rpc::Done done) {
+                   Responder done) {
   // A feed that is catching up keeps the versions that it still needs, as a snapshot does.
   if (SnapshotReaders* const readers = parts_.txn->readers()) {
     readers->OnRead(request.after(), request.range().start_key());
   }
+  const auto prepare = [&, ticket = done.ticket()](TxnRead& read) {
+    read.ticket = ticket;
+    return Prepare(request, read);
+  };
   auto count = [&events = events_, response, done = std::move(done)](absl::Status status) mutable {
     events.Increment(response->events_size());
     std::move(done)(std::move(status));
@@ -97,14 +113,11 @@ void FeedApi::Read(const feed::v1::ReadRequest& request, feed::v1::ReadResponse*
     if (had_none && waker_ != nullptr) waker_->Wake();
     return job;
   };
-  parts_.txn->Read(
-      request, response, std::move(count), [&](TxnRead& read) { return Prepare(request, read); },
-      open);
+  parts_.txn->Read(request, response, std::move(count), prepare, open);
 }
 
 void FeedApi::Wait(const feed::v1::WaitRequest& request, feed::v1::WaitResponse* response,
-                   rpc::Admitted call) {
-  rpc::Done& done = call.done;
+                   Responder done) {
   // Whatever is wrong, the Read that follows an empty response names it.
   const absl::StatusOr<RegionViewPtr> view = store_.reader->Admit(request.context(), Access::kRead);
   if (!view.ok() || request.context().cluster_id() != store_.cluster_id.value() ||
@@ -117,7 +130,8 @@ void FeedApi::Wait(const feed::v1::WaitRequest& request, feed::v1::WaitResponse*
       !store_.codec->TxnRanges(request.context(), start, request.range().end_key()).ok()) {
     return std::move(done)(absl::OkStatus());
   }
-  auto slot = shares_.Take(call.caller == nullptr ? "" : call.caller->name);
+  const auth::CallerPtr& caller = done.call().caller;
+  auto slot = shares_.Take(caller == nullptr ? "" : caller->name);
   if (slot == nullptr) {
     return std::move(done)(absl::ResourceExhaustedError(
         absl::StrCat("feeds wait for ", kMaxWaiters, " ranges here, which is the limit")));

@@ -18,7 +18,6 @@
 #include "common/env/inbox.h"
 #include "common/env/stage.h"
 #include "common/metrics/registry.h"
-#include "common/rpc/method_binder.h"
 #include "flotilla/feed.pb.h"
 #include "store/kv/txn_api.h"
 
@@ -42,15 +41,14 @@ class FeedApi final : public env::Stage {
   FeedApi(const KvDependencies& store, Parts parts);
 
   void SetWaker(env::Waker* waker);
-  void Bind(rpc::MethodBinder& binder);
+  void AddMethods(Methods& methods);
   // Makes all waits end soon, so that a store that drains need not wait for them. Thread-safe.
   void CutWaitsShort() { cuts_waits_ = true; }
   // Ends all waits, and later ones at once. REQUIRES: no stage runs any more.
   void Stop();
 
-  void Read(const feed::v1::ReadRequest& request, feed::v1::ReadResponse* response, rpc::Done done);
-  void Wait(const feed::v1::WaitRequest& request, feed::v1::WaitResponse* response,
-            rpc::Admitted call);
+  void Read(const feed::v1::ReadRequest& request, feed::v1::ReadResponse* response, Responder done);
+  void Wait(const feed::v1::WaitRequest& request, feed::v1::WaitResponse* response, Responder done);
 
   std::string_view name() const override { return "feed"; }
   bool RunOnce() override;

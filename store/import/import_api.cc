@@ -134,11 +134,13 @@ ImportApi::ImportApi(const KvDependencies& store, const KvLimits& limits, const 
                                                  "Imported pairs that this store has ingested")) {}
 
 void ImportApi::Bind(rpc::MethodBinder& binder) {
-  binder.Bind("import_sstpb.ImportSST/SwitchMode", &ImportApi::SwitchMode, this);
-  binder.Bind("import_sstpb.ImportSST/Ingest", &ImportApi::Ingest, this);
-  binder.Bind("import_sstpb.ImportSST/MultiIngest", &ImportApi::MultiIngest, this);
-  binder.AddStream("import_sstpb.ImportSST/Write", std::bind_front(&ImportApi::Write, this));
-  binder.AddStream("import_sstpb.ImportSST/DuplicateDetect",
+  binder.Bind({"import_sstpb.ImportSST/SwitchMode", auth::kClients}, &ImportApi::SwitchMode, this);
+  binder.Bind({"import_sstpb.ImportSST/Ingest", auth::kClients}, &ImportApi::Ingest, this);
+  binder.Bind({"import_sstpb.ImportSST/MultiIngest", auth::kClients}, &ImportApi::MultiIngest,
+              this);
+  binder.AddStream({"import_sstpb.ImportSST/Write", auth::kClients},
+                   std::bind_front(&ImportApi::Write, this));
+  binder.AddStream({"import_sstpb.ImportSST/DuplicateDetect", auth::kClients},
                    std::bind_front(&ImportApi::DuplicateDetect, this));
 }
 
@@ -274,8 +276,7 @@ absl::Status ImportApi::ProposePiece(const IngestionPtr& ingestion) {
   for (const txn::ImportedPair& pair : ingestion->pairs) {
     command.keys.push_back(store_.codec->Encode(pair.key));
   }
-  ASSIGN_OR_RETURN(command.permit, runner_.AdmitWrite(ingestion->piece.size(),
-                                                      LocalReader::TimeOf(*command.context)));
+  command.may_queue = true;
   command.takes_timestamp = true;
   command.adds_data = true;
   command.is_bulk = true;

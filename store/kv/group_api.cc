@@ -12,14 +12,25 @@
 #include "store/format/value_format.h"
 #include "store/operation/group_swap.h"
 #include "store/request/growth.h"
+#include "store/request/method.h"
 
 namespace flotilla::store {
 
-void GroupApi::Bind(rpc::MethodBinder& binder) {
-  binder.Bind(
-      "flotilla.group.v1.Groups/Write", &GroupApi::Write, this,
-      [this](size_t bytes, env::Duration allowed) { return runner_.AdmitWrite(bytes, allowed); });
-  binder.Bind("flotilla.group.v1.Groups/Get", &GroupApi::Get, this);
+void GroupApi::AddMethods(Methods& methods) {
+  const auto keys_of_write = [](auto& request, auto& keys) {
+    keys.Keys(auth::kWrite, request.mutations());
+    keys.Keys(auth::kRead, request.conditions());
+  };
+  const auto audit_write = [](auto& request, auto& audit) {
+    for (const auto& one : request.mutations())
+      audit.Write(one.remove() ? "delete" : "put", one.key());
+  };
+  methods.Add(&GroupApi::Write, this,
+              {"flotilla.group.v1.Groups/Write", kApplications, WorkClass::kWrite, keys_of_write,
+               audit_write, AddsData});
+  methods.Add(
+      &GroupApi::Get, this,
+      {"flotilla.group.v1.Groups/Get", kApplications, WorkClass::kRead, ItsKeys<auth::kRead>});
 }
 
 absl::Status GroupApi::CheckOneGroup(const std::vector<std::string_view>& keys) const {
@@ -103,12 +114,12 @@ absl::StatusOr<multiraft::Proposal> GroupApi::ProposalOf(const group::v1::WriteR
 }
 
 void GroupApi::Write(const group::v1::WriteRequest& request, group::v1::WriteResponse* response,
-                     rpc::Admitted call) {
-  if (!runner_.Begin(request, response, call.done)) return;
+                     Responder done) {
+  if (!runner_.Begin(request, response, done)) return;
   const auto view = store_.reader->Admit(request.context(), Access::kWrite);
-  if (!view.ok()) return Reply(view.status(), response, std::move(call.done));
+  if (!view.ok()) return Reply(view.status(), response, std::move(done));
   auto proposal = ProposalOf(request, (*view)->region);
-  if (!proposal.ok()) return Reply(proposal.status(), response, std::move(call.done));
+  if (!proposal.ok()) return Reply(proposal.status(), response, std::move(done));
   const auto finish = [response](const multiraft::Applied& applied) {
     const auto outcome = DecodeGroupSwapOutcome(applied.payload);
     CHECK_OK(outcome.status());
@@ -119,7 +130,7 @@ void GroupApi::Write(const group::v1::WriteRequest& request, group::v1::WriteRes
       if (value.has_value()) current->set_value(std::string(*value));
     }
   };
-  runner_.Propose(request.context(), **view, *std::move(proposal), response, std::move(call),
+  runner_.Propose(request.context(), **view, *std::move(proposal), response, std::move(done),
                   finish);
 }
 
@@ -150,7 +161,7 @@ absl::Status GroupApi::Read(const ReadPermit& permit, const group::v1::GetReques
 }
 
 void GroupApi::Get(const group::v1::GetRequest& request, group::v1::GetResponse* response,
-                   rpc::Done done) {
+                   Responder done) {
   const bool heavy = static_cast<uint32_t>(request.keys_size()) > limits_.max_inline_pairs;
   runner_.Read(request, response, absl::OkStatus(), heavy, std::move(done),
                [this, &request, response](const ReadPermit& permit) {

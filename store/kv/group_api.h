@@ -14,7 +14,6 @@
 #include <vector>
 
 #include "common/rpc/done.h"
-#include "common/rpc/method_binder.h"
 #include "flotilla/group.pb.h"
 #include "store/format/cluster_version.h"
 #include "store/request/request_runner.h"
@@ -33,11 +32,11 @@ class GroupApi {
         groups_(groups),
         cluster_version_(cluster_version) {}
 
-  void Bind(rpc::MethodBinder& binder);
+  void AddMethods(Methods& methods);
 
   void Write(const group::v1::WriteRequest& request, group::v1::WriteResponse* response,
-             rpc::Admitted call);
-  void Get(const group::v1::GetRequest& request, group::v1::GetResponse* response, rpc::Done done);
+             Responder done);
+  void Get(const group::v1::GetRequest& request, group::v1::GetResponse* response, Responder done);
 
  private:
   // The engine keys of `keys`, if they are valid, of one group and in the region.

@@ -52,6 +52,7 @@ struct HistoryWriter::Write {
 
   multiraft::Proposal proposal;
   RegionViewPtr view;
+  Ticket* ticket = nullptr;
   std::set<std::string_view> keys;
   // The stored form of each key's last value; empty: it is deleted.
   std::map<std::string_view, std::string_view> values;
@@ -63,7 +64,7 @@ struct HistoryWriter::Write {
 };
 
 bool HistoryWriter::Takes(const kvrpcpb::Context& context, const RegionView& view,
-                          multiraft::Proposal& proposal, rpc::Permit* permit) {
+                          multiraft::Proposal& proposal, Ticket* ticket) {
   const KeyCodec& codec = *store_.codec;
   if (!codec.MayHaveHistory(view.region.range())) [[likely]]
     return false;
@@ -82,14 +83,8 @@ bool HistoryWriter::Takes(const kvrpcpb::Context& context, const RegionView& vie
     return true;
   }
   write->view = std::make_shared<RegionView>(view);
-  if (permit == nullptr || permit->is_due()) {
-    Run(context, write);
-  } else {
-    // The turn comes on an apply worker, which must not read the engine for others.
-    permit->AwaitTurn([this, &context, write] {
-      parts_.scheduler->Post([this, &context, write](const absl::Status&) { Run(context, write); });
-    });
-  }
+  write->ticket = ticket;
+  Run(context, write);
   return true;
 }
 
@@ -97,6 +92,8 @@ void HistoryWriter::Run(const kvrpcpb::Context& context, const std::shared_ptr<W
   TxnCommand command;
   command.context = &context;
   command.view = write->view;
+  command.ticket = write->ticket;
+  command.may_queue = !write->erased;
   command.takes_timestamp = true;
   command.erased = write->erased;
   if (!write->erased) command.keys.assign(write->keys.begin(), write->keys.end());

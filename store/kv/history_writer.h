@@ -26,7 +26,7 @@ class HistoryWriter final : public HistoryWrites {
   HistoryWriter(const KvDependencies& store, const Parts& parts) : store_(store), parts_(parts) {}
 
   bool Takes(const kvrpcpb::Context& context, const RegionView& view, multiraft::Proposal& proposal,
-             rpc::Permit* permit) override;
+             Ticket* ticket) override;
 
  private:
   struct Write;

@@ -30,56 +30,52 @@ class KvApi {
  public:
   KvApi(const KvDependencies& store, const KvLimits& limits);
 
+  void AddMethods(Methods& methods);
+
   void RawGet(const kvrpcpb::RawGetRequest& request, kvrpcpb::RawGetResponse* response,
-              rpc::Done done);
+              Responder done);
   void RawBatchGet(const kvrpcpb::RawBatchGetRequest& request,
-                   kvrpcpb::RawBatchGetResponse* response, rpc::Done done);
+                   kvrpcpb::RawBatchGetResponse* response, Responder done);
   void RawGetKeyTTL(const kvrpcpb::RawGetKeyTTLRequest& request,
-                    kvrpcpb::RawGetKeyTTLResponse* response, rpc::Done done);
+                    kvrpcpb::RawGetKeyTTLResponse* response, Responder done);
   void RawScan(const kvrpcpb::RawScanRequest& request, kvrpcpb::RawScanResponse* response,
-               rpc::Done done);
+               Responder done);
   void RawBatchScan(const kvrpcpb::RawBatchScanRequest& request,
-                    kvrpcpb::RawBatchScanResponse* response, rpc::Done done);
+                    kvrpcpb::RawBatchScanResponse* response, Responder done);
   void RawChecksum(const kvrpcpb::RawChecksumRequest& request,
-                   kvrpcpb::RawChecksumResponse* response, rpc::Done done);
+                   kvrpcpb::RawChecksumResponse* response, Responder done);
 
   void RawPut(const kvrpcpb::RawPutRequest& request, kvrpcpb::RawPutResponse* response,
-              rpc::Admitted call);
+              Responder done);
   void RawBatchPut(const kvrpcpb::RawBatchPutRequest& request,
-                   kvrpcpb::RawBatchPutResponse* response, rpc::Admitted call);
+                   kvrpcpb::RawBatchPutResponse* response, Responder done);
   void RawDelete(const kvrpcpb::RawDeleteRequest& request, kvrpcpb::RawDeleteResponse* response,
-                 rpc::Admitted call);
+                 Responder done);
   void RawBatchDelete(const kvrpcpb::RawBatchDeleteRequest& request,
-                      kvrpcpb::RawBatchDeleteResponse* response, rpc::Admitted call);
+                      kvrpcpb::RawBatchDeleteResponse* response, Responder done);
   void RawDeleteRange(const kvrpcpb::RawDeleteRangeRequest& request,
-                      kvrpcpb::RawDeleteRangeResponse* response, rpc::Admitted call);
+                      kvrpcpb::RawDeleteRangeResponse* response, Responder done);
   void RawCompareAndSwap(const kvrpcpb::RawCASRequest& request, kvrpcpb::RawCASResponse* response,
-                         rpc::Admitted call);
-
-  // The permit for a write of so many bytes; its request need not be parsed if it gets none.
-  absl::StatusOr<std::unique_ptr<rpc::Permit>> AdmitWrite(size_t bytes,
-                                                          env::Duration allowed) const {
-    return runner_.AdmitWrite(bytes, allowed);
-  }
+                         Responder done);
 
   void SplitRegion(const kvrpcpb::SplitRegionRequest& request,
-                   kvrpcpb::SplitRegionResponse* response, rpc::Done done);
+                   kvrpcpb::SplitRegionResponse* response, Responder done);
   // The store's current health, with a number that only grows, over restarts as well.
   kvrpcpb::HealthFeedback NextHealthFeedback();
   void GetHealthFeedback(const kvrpcpb::GetHealthFeedbackRequest& request,
-                         kvrpcpb::GetHealthFeedbackResponse* response, rpc::Done done);
+                         kvrpcpb::GetHealthFeedbackResponse* response, Responder done);
   // Deletes the range from this store alone, past the replicated log: for ranges that are not used
   // any more and that the caller destroys on every store.
   void UnsafeDestroyRange(const kvrpcpb::UnsafeDestroyRangeRequest& request,
-                          kvrpcpb::UnsafeDestroyRangeResponse* response, rpc::Done done);
+                          kvrpcpb::UnsafeDestroyRangeResponse* response, Responder done);
 
   // The service DataSets (proto/flotilla/data_set.proto).
   void ScanWithTtls(const kvrpcpb::RawScanRequest& request, dataset::v1::ScanResponse* response,
-                    rpc::Done done);
+                    Responder done);
   void ChecksumWithHash(const dataset::v1::ChecksumRequest& request,
-                        dataset::v1::ChecksumResponse* response, rpc::Done done);
+                        dataset::v1::ChecksumResponse* response, Responder done);
   void GetLimits(const dataset::v1::GetLimitsRequest& request,
-                 dataset::v1::GetLimitsResponse* response, rpc::Done done);
+                 dataset::v1::GetLimitsResponse* response, Responder done);
 
  private:
   // The unexpired value of a key in `stored`; false when there is none.
@@ -87,9 +83,9 @@ class KvApi {
                                  uint64_t& ttl_seconds) const;
   template <typename Request, typename Response>
   void Scan(const Request& request, Response* response, RawScanOptions options,
-            const absl::Status& fault, rpc::Done done);
+            const absl::Status& fault, Responder done);
   template <typename Response>
-  void ScanOne(const kvrpcpb::RawScanRequest& request, Response* response, rpc::Done done);
+  void ScanOne(const kvrpcpb::RawScanRequest& request, Response* response, Responder done);
 
   const KvDependencies store_;
   const KvLimits limits_;

@@ -42,7 +42,7 @@ class PieceReader {
   void Connect(TxnApi* txn) { txn_ = txn; }
 
   template <typename Request, typename Response>
-  void Read(const Request& request, Response* response, rpc::Done done, MakeSink make_sink);
+  void Read(const Request& request, Response* response, Responder done, MakeSink make_sink);
 
  private:
   class Job;
@@ -72,7 +72,7 @@ class PieceReader {
 };
 
 template <typename Request, typename Response>
-void PieceReader::Read(const Request& request, Response* response, rpc::Done done,
+void PieceReader::Read(const Request& request, Response* response, Responder done,
                        MakeSink make_sink) {
   Call call{&request.context(),
             request.version(),

@@ -43,34 +43,36 @@ class TxnApi {
   };
   TxnApi(const KvDependencies& store, const KvLimits& limits, Parts parts);
 
+  void AddMethods(Methods& methods);
   // May be null.
   SnapshotReaders* readers() const { return parts_.reader->readers(); }
 
-#define FLOTILLA_HANDLER(NAME, MESSAGE, CALL) \
-  void NAME(const kvrpcpb::MESSAGE##Request& request, kvrpcpb::MESSAGE##Response* response, CALL)
+#define FLOTILLA_HANDLER(NAME, MESSAGE)                                                     \
+  void NAME(const kvrpcpb::MESSAGE##Request& request, kvrpcpb::MESSAGE##Response* response, \
+            Responder done)
   // txn_api_reads.cc
-  FLOTILLA_HANDLER(KvGet, Get, rpc::Done done);
-  FLOTILLA_HANDLER(KvBatchGet, BatchGet, rpc::Done done);
-  FLOTILLA_HANDLER(KvScan, Scan, rpc::Done done);
-  FLOTILLA_HANDLER(KvScanLock, ScanLock, rpc::Done done);
-  FLOTILLA_HANDLER(MvccGetByKey, MvccGetByKey, rpc::Done done);
-  FLOTILLA_HANDLER(MvccGetByStartTs, MvccGetByStartTs, rpc::Done done);
-  FLOTILLA_HANDLER(GetStoreSafeTS, StoreSafeTS, rpc::Done done);
+  FLOTILLA_HANDLER(KvGet, Get);
+  FLOTILLA_HANDLER(KvBatchGet, BatchGet);
+  FLOTILLA_HANDLER(KvScan, Scan);
+  FLOTILLA_HANDLER(KvScanLock, ScanLock);
+  FLOTILLA_HANDLER(MvccGetByKey, MvccGetByKey);
+  FLOTILLA_HANDLER(MvccGetByStartTs, MvccGetByStartTs);
+  FLOTILLA_HANDLER(GetStoreSafeTS, StoreSafeTS);
   // txn_checksum.cc
   void TxnChecksum(const dataset::v1::TxnChecksumRequest& request,
-                   dataset::v1::ChecksumResponse* response, rpc::Done done);
+                   dataset::v1::ChecksumResponse* response, Responder done);
   // txn_api_writes.cc
-  FLOTILLA_HANDLER(KvPrewrite, Prewrite, rpc::Admitted call);
-  FLOTILLA_HANDLER(KvPessimisticLock, PessimisticLock, rpc::Admitted call);
-  FLOTILLA_HANDLER(KvDeleteRange, DeleteRange, rpc::Admitted call);
-  FLOTILLA_HANDLER(KvCommit, Commit, rpc::Done done);
-  FLOTILLA_HANDLER(KvBatchRollback, BatchRollback, rpc::Done done);
-  FLOTILLA_HANDLER(KvCleanup, Cleanup, rpc::Done done);
-  FLOTILLA_HANDLER(KvCheckTxnStatus, CheckTxnStatus, rpc::Done done);
-  FLOTILLA_HANDLER(KvCheckSecondaryLocks, CheckSecondaryLocks, rpc::Done done);
-  FLOTILLA_HANDLER(KvTxnHeartBeat, TxnHeartBeat, rpc::Done done);
-  FLOTILLA_HANDLER(KvResolveLock, ResolveLock, rpc::Done done);
-  FLOTILLA_HANDLER(KVPessimisticRollback, PessimisticRollback, rpc::Done done);
+  FLOTILLA_HANDLER(KvPrewrite, Prewrite);
+  FLOTILLA_HANDLER(KvPessimisticLock, PessimisticLock);
+  FLOTILLA_HANDLER(KvDeleteRange, DeleteRange);
+  FLOTILLA_HANDLER(KvCommit, Commit);
+  FLOTILLA_HANDLER(KvBatchRollback, BatchRollback);
+  FLOTILLA_HANDLER(KvCleanup, Cleanup);
+  FLOTILLA_HANDLER(KvCheckTxnStatus, CheckTxnStatus);
+  FLOTILLA_HANDLER(KvCheckSecondaryLocks, CheckSecondaryLocks);
+  FLOTILLA_HANDLER(KvTxnHeartBeat, TxnHeartBeat);
+  FLOTILLA_HANDLER(KvResolveLock, ResolveLock);
+  FLOTILLA_HANDLER(KVPessimisticRollback, PessimisticRollback);
 #undef FLOTILLA_HANDLER
 
   // For reads of other services too. Sets the engine ranges of a read of versions, which must not
@@ -80,7 +82,7 @@ class TxnApi {
   // Checks the request, has `prepare(read)` fill in its keys, and has it served. `serve` is
   // TxnRead::serve or TxnRead::open.
   template <typename Request, typename Response, typename Prepare, typename Serve>
-  void Read(const Request& request, Response* response, rpc::Done done, Prepare prepare,
+  void Read(const Request& request, Response* response, Responder done, Prepare prepare,
             Serve serve);
 
  private:
@@ -108,7 +110,7 @@ class TxnApi {
   // Checks a command on `keys` and prepares it. None: it was answered.
   template <typename Request, typename Response, typename Keys>
   std::optional<TxnCommand> Begin(const Request& request, const Keys& keys, Response* response,
-                                  rpc::Done done, bool may_commit = false);
+                                  Responder done, bool may_commit = false);
   // When any of the request's `keys` was erased last. It may be 0 unless that was after `since`.
   template <typename Keys>
   txn::Timestamp ErasedAt(const Keys& keys, txn::Timestamp since) const;
@@ -120,9 +122,8 @@ class TxnApi {
   // Runs it with `decide(max_ts, writes)`.
   template <typename Response, typename Decide>
   void Run(TxnCommand command, Response* response, Decide decide);
-  // For commands that take new locks: refuses oversized ones, and gets a permit.
-  absl::Status AdmitLocks(TxnCommand& command, const std::string& primary, size_t request_bytes,
-                          std::unique_ptr<rpc::Permit> permit) const;
+  // For commands that take new locks: refuses oversized ones.
+  absl::Status AdmitLocks(TxnCommand& command, const std::string& primary) const;
   // Repeats a request without keys for the matching locks of the region, in batches.
   template <typename Request, typename Response>
   void SweepLocks(std::unique_ptr<LockSweep<Request, Response>> sweep);
@@ -135,13 +136,14 @@ class TxnApi {
 };
 
 template <typename Request, typename Response, typename Prepare, typename Serve>
-void TxnApi::Read(const Request& request, Response* response, rpc::Done done, Prepare prepare,
+void TxnApi::Read(const Request& request, Response* response, Responder done, Prepare prepare,
                   Serve serve) {
   if (!runner_.IsOfCluster(request.context(), done)) return;
   absl::StatusOr<RegionViewPtr> view = Admit(request.context(), ReadAccessOf(request));
   if (!view.ok()) return Reply(view.status(), response, std::move(done));
   TxnRead read;
   read.context = &request.context();
+  read.ticket = done.ticket();
   read.view = *std::move(view);
   if (const absl::Status status = prepare(read); !status.ok()) {
     return Reply(status, response, std::move(done));

@@ -68,7 +68,7 @@ absl::Status TxnApi::SetScanRanges(const kvrpcpb::Context& context, const std::s
 }
 
 void TxnApi::KvGet(const kvrpcpb::GetRequest& request, kvrpcpb::GetResponse* response,
-                   rpc::Done done) {
+                   Responder done) {
   const auto prepare = [&](TxnRead& read) {
     read.version = request.version();
     return AddKey(request.context(), *read.view, request.key(), read.keys);
@@ -84,7 +84,7 @@ void TxnApi::KvGet(const kvrpcpb::GetRequest& request, kvrpcpb::GetResponse* res
 }
 
 void TxnApi::KvBatchGet(const kvrpcpb::BatchGetRequest& request,
-                        kvrpcpb::BatchGetResponse* response, rpc::Done done) {
+                        kvrpcpb::BatchGetResponse* response, Responder done) {
   const auto prepare = [&](TxnRead& read) -> absl::Status {
     read.version = request.version();
     read.is_heavy = static_cast<uint32_t>(request.keys_size()) > limits_.max_inline_pairs;
@@ -107,7 +107,7 @@ void TxnApi::KvBatchGet(const kvrpcpb::BatchGetRequest& request,
 }
 
 void TxnApi::KvScan(const kvrpcpb::ScanRequest& request, kvrpcpb::ScanResponse* response,
-                    rpc::Done done) {
+                    Responder done) {
   const auto prepare = [&](TxnRead& read) -> absl::Status {
     read.version = request.version();
     read.is_heavy = request.limit() > limits_.max_inline_pairs;
@@ -124,7 +124,7 @@ void TxnApi::KvScan(const kvrpcpb::ScanRequest& request, kvrpcpb::ScanResponse* 
 }
 
 void TxnApi::KvScanLock(const kvrpcpb::ScanLockRequest& request,
-                        kvrpcpb::ScanLockResponse* response, rpc::Done done) {
+                        kvrpcpb::ScanLockResponse* response, Responder done) {
   const auto prepare = [&](TxnRead& read) -> absl::Status {
     read.version = request.max_version();
     read.reads_versions = false;
@@ -154,7 +154,7 @@ void TxnApi::KvScanLock(const kvrpcpb::ScanLockRequest& request,
 }
 
 void TxnApi::MvccGetByKey(const kvrpcpb::MvccGetByKeyRequest& request,
-                          kvrpcpb::MvccGetByKeyResponse* response, rpc::Done done) {
+                          kvrpcpb::MvccGetByKeyResponse* response, Responder done) {
   const auto prepare = [&](TxnRead& read) {
     read.is_heavy = true;
     return AddKey(request.context(), *read.view, request.key(), read.keys);
@@ -166,7 +166,7 @@ void TxnApi::MvccGetByKey(const kvrpcpb::MvccGetByKeyRequest& request,
 }
 
 void TxnApi::MvccGetByStartTs(const kvrpcpb::MvccGetByStartTsRequest& request,
-                              kvrpcpb::MvccGetByStartTsResponse* response, rpc::Done done) {
+                              kvrpcpb::MvccGetByStartTsResponse* response, Responder done) {
   const auto prepare = [&](TxnRead& read) -> absl::Status {
     read.is_heavy = true;
     ASSIGN_OR_RETURN(read.ranges, RangesOf(request.context(), *read.view, "", ""));
@@ -184,7 +184,7 @@ void TxnApi::MvccGetByStartTs(const kvrpcpb::MvccGetByStartTsRequest& request,
 }
 
 void TxnApi::GetStoreSafeTS(const kvrpcpb::StoreSafeTSRequest& request,
-                            kvrpcpb::StoreSafeTSResponse* response, rpc::Done done) {
+                            kvrpcpb::StoreSafeTSResponse* response, Responder done) {
   const kvrpcpb::KeyRange& range = request.key_range();
   response->set_safe_ts(
       parts_.safe_ts_in(store_.codec->EncodeRange(range.start_key(), range.end_key())));

@@ -77,7 +77,7 @@ TxnApi::Metrics::Metrics(metrics::Registry& registry)
 
 template <typename Request, typename Response, typename Keys>
 std::optional<TxnCommand> TxnApi::Begin(const Request& request, const Keys& keys,
-                                        Response* response, rpc::Done done, bool may_commit) {
+                                        Response* response, Responder done, bool may_commit) {
   const kvrpcpb::Context& context = request.context();
   if (!runner_.IsOfCluster(context, done)) return std::nullopt;
   constexpr bool kErases = std::is_same_v<Request, kvrpcpb::DeleteRangeRequest>;
@@ -100,6 +100,7 @@ std::optional<TxnCommand> TxnApi::Begin(const Request& request, const Keys& keys
     return std::nullopt;
   }
   command.context = &context;
+  command.ticket = done.ticket();
   const env::Instant late = may_commit ? store_.reader->DeadlineOf(context) : env::Instant::max();
   command.done = [clock = store_.clock, late, response,
                   done = std::move(done)](const absl::Status& outcome) mutable {
@@ -161,8 +162,7 @@ void TxnApi::RunChecked(TxnCommand command, const Request& request, Response* re
       });
 }
 
-absl::Status TxnApi::AdmitLocks(TxnCommand& command, const std::string& primary,
-                                size_t request_bytes, std::unique_ptr<rpc::Permit> permit) const {
+absl::Status TxnApi::AdmitLocks(TxnCommand& command, const std::string& primary) const {
   // Others must be able to ask for the primary in order to resolve the locks.
   RETURN_IF_ERROR(store_.codec->CheckTxnKey(*command.context, primary));
   // Each lock repeats the primary key.
@@ -170,20 +170,16 @@ absl::Status TxnApi::AdmitLocks(TxnCommand& command, const std::string& primary,
   if (bytes > limits_.max_entry_bytes) {
     return errors::RaftEntryTooLarge(command.view->region.id(), bytes, limits_.max_entry_bytes);
   }
-  command.permit = std::move(permit);
-  if (command.permit != nullptr) return absl::OkStatus();
-  ASSIGN_OR_RETURN(command.permit,
-                   runner_.AdmitWrite(request_bytes, LocalReader::TimeOf(*command.context)));
+  command.may_queue = true;
   return absl::OkStatus();
 }
 
 void TxnApi::KvPrewrite(const kvrpcpb::PrewriteRequest& request,
-                        kvrpcpb::PrewriteResponse* response, rpc::Admitted call) {
+                        kvrpcpb::PrewriteResponse* response, Responder done) {
   const bool may_commit = request.use_async_commit() || request.try_one_pc();
-  auto command = Begin(request, request.mutations(), response, std::move(call.done), may_commit);
+  auto command = Begin(request, request.mutations(), response, std::move(done), may_commit);
   if (!command.has_value()) return;
-  const size_t bytes = call.permit == nullptr ? request.ByteSizeLong() : 0;
-  absl::Status status = AdmitLocks(*command, request.primary_lock(), bytes, std::move(call.permit));
+  absl::Status status = AdmitLocks(*command, request.primary_lock());
   for (const std::string& key : request.secondaries()) {
     status.Update(store_.codec->CheckTxnKey(request.context(), key));
   }
@@ -223,12 +219,10 @@ void TxnApi::KvPrewrite(const kvrpcpb::PrewriteRequest& request,
 }
 
 void TxnApi::KvPessimisticLock(const kvrpcpb::PessimisticLockRequest& request,
-                               kvrpcpb::PessimisticLockResponse* response, rpc::Admitted call) {
-  auto command = Begin(request, request.mutations(), response, std::move(call.done));
+                               kvrpcpb::PessimisticLockResponse* response, Responder done) {
+  auto command = Begin(request, request.mutations(), response, std::move(done));
   if (!command.has_value()) return;
-  const size_t bytes = call.permit == nullptr ? request.ByteSizeLong() : 0;
-  const absl::Status status =
-      AdmitLocks(*command, request.primary_lock(), bytes, std::move(call.permit));
+  const absl::Status status = AdmitLocks(*command, request.primary_lock());
   if (!status.ok()) return std::move(command->done)(status);
   command->start_ts = request.start_version();
   command->forces_lock = request.wake_up_mode() == kvrpcpb::WakeUpModeForceLock;
@@ -262,7 +256,7 @@ void TxnApi::KvPessimisticLock(const kvrpcpb::PessimisticLockRequest& request,
 }
 
 void TxnApi::KvCommit(const kvrpcpb::CommitRequest& request, kvrpcpb::CommitResponse* response,
-                      rpc::Done done) {
+                      Responder done) {
   auto command = Begin(request, request.keys(), response, std::move(done), /*may_commit=*/true);
   if (!command.has_value()) return;
   command->start_ts = request.start_version();
@@ -271,21 +265,21 @@ void TxnApi::KvCommit(const kvrpcpb::CommitRequest& request, kvrpcpb::CommitResp
 }
 
 void TxnApi::KvBatchRollback(const kvrpcpb::BatchRollbackRequest& request,
-                             kvrpcpb::BatchRollbackResponse* response, rpc::Done done) {
+                             kvrpcpb::BatchRollbackResponse* response, Responder done) {
   auto command = Begin(request, request.keys(), response, std::move(done));
   if (!command.has_value()) return;
   RunChecked(*std::move(command), request, response, &txn::Rollback);
 }
 
 void TxnApi::KvCleanup(const kvrpcpb::CleanupRequest& request, kvrpcpb::CleanupResponse* response,
-                       rpc::Done done) {
+                       Responder done) {
   auto command = Begin(request, OneKey(request.key()), response, std::move(done));
   if (!command.has_value()) return;
   RunChecked(*std::move(command), request, response, &txn::Cleanup);
 }
 
 void TxnApi::KvCheckTxnStatus(const kvrpcpb::CheckTxnStatusRequest& request,
-                              kvrpcpb::CheckTxnStatusResponse* response, rpc::Done done) {
+                              kvrpcpb::CheckTxnStatusResponse* response, Responder done) {
   auto command = Begin(request, OneKey(request.primary_key()), response, std::move(done));
   if (!command.has_value()) return;
   command->start_ts = request.lock_ts();
@@ -294,7 +288,7 @@ void TxnApi::KvCheckTxnStatus(const kvrpcpb::CheckTxnStatusRequest& request,
 }
 
 void TxnApi::KvCheckSecondaryLocks(const kvrpcpb::CheckSecondaryLocksRequest& request,
-                                   kvrpcpb::CheckSecondaryLocksResponse* response, rpc::Done done) {
+                                   kvrpcpb::CheckSecondaryLocksResponse* response, Responder done) {
   auto command = Begin(request, request.keys(), response, std::move(done));
   if (!command.has_value()) return;
   command->reads_at = request.start_version();
@@ -304,7 +298,7 @@ void TxnApi::KvCheckSecondaryLocks(const kvrpcpb::CheckSecondaryLocksRequest& re
 }
 
 void TxnApi::KvTxnHeartBeat(const kvrpcpb::TxnHeartBeatRequest& request,
-                            kvrpcpb::TxnHeartBeatResponse* response, rpc::Done done) {
+                            kvrpcpb::TxnHeartBeatResponse* response, Responder done) {
   auto command = Begin(request, OneKey(request.primary_lock()), response, std::move(done));
   if (!command.has_value()) return;
   command->start_ts = request.start_version();
@@ -318,8 +312,8 @@ struct TxnApi::LockSweep {
   // A copy of the request, with the keys of one batch.
   Request batch;
   Response* response = nullptr;
-  rpc::Done done;
-  void (TxnApi::*handler)(const Request&, Response*, rpc::Done) = nullptr;
+  Responder done;
+  void (TxnApi::*handler)(const Request&, Response*, Responder) = nullptr;
   absl::flat_hash_set<txn::Timestamp> transactions;
   // The request key at which the search goes on.
   std::string from;
@@ -384,7 +378,7 @@ void TxnApi::SweepLocks(std::unique_ptr<LockSweep<Request, Response>> sweep) {
 }
 
 void TxnApi::KvResolveLock(const kvrpcpb::ResolveLockRequest& request,
-                           kvrpcpb::ResolveLockResponse* response, rpc::Done done) {
+                           kvrpcpb::ResolveLockResponse* response, Responder done) {
   if (request.keys().empty()) {
     using Sweep = LockSweep<kvrpcpb::ResolveLockRequest, kvrpcpb::ResolveLockResponse>;
     auto sweep = std::make_unique<Sweep>(
@@ -410,7 +404,7 @@ void TxnApi::KvResolveLock(const kvrpcpb::ResolveLockRequest& request,
 }
 
 void TxnApi::KVPessimisticRollback(const kvrpcpb::PessimisticRollbackRequest& request,
-                                   kvrpcpb::PessimisticRollbackResponse* response, rpc::Done done) {
+                                   kvrpcpb::PessimisticRollbackResponse* response, Responder done) {
   if (request.keys().empty()) {
     using Sweep =
         LockSweep<kvrpcpb::PessimisticRollbackRequest, kvrpcpb::PessimisticRollbackResponse>;
@@ -431,8 +425,8 @@ void TxnApi::KVPessimisticRollback(const kvrpcpb::PessimisticRollbackRequest& re
 // It excludes the region's other commands: one that was decided before the deletion and applied
 // after it would bring back versions, or refer to a value that is gone.
 void TxnApi::KvDeleteRange(const kvrpcpb::DeleteRangeRequest& request,
-                           kvrpcpb::DeleteRangeResponse* response, rpc::Admitted call) {
-  auto command = Begin(request, std::span<const std::string>(), response, std::move(call.done));
+                           kvrpcpb::DeleteRangeResponse* response, Responder done) {
+  auto command = Begin(request, std::span<const std::string>(), response, std::move(done));
   if (!command.has_value()) return;
   const Region& region = command->view->region;
   const auto ranges =
@@ -453,7 +447,6 @@ void TxnApi::KvDeleteRange(const kvrpcpb::DeleteRangeRequest& request,
     return std::move(command->done)(absl::UnavailableError("the cluster version is not known"));
   }
   command->erased = KeyRange{ranges->front().start, ranges->back().end};
-  command->permit = std::move(call.permit);
   if (parts_.check_erasure) command->prepare = std::bind_front(parts_.check_erasure, *ranges);
   command->decide = [this, &request, plain = std::move(deletion).Take(), ranges = *ranges,
                      version = region.version()](std::optional<txn::Timestamp> timestamp,

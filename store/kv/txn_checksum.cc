@@ -45,7 +45,7 @@ class TxnChecksumJob final : public RangeJob {
 }  // namespace
 
 void TxnApi::TxnChecksum(const dataset::v1::TxnChecksumRequest& request,
-                         dataset::v1::ChecksumResponse* response, rpc::Done done) {
+                         dataset::v1::ChecksumResponse* response, Responder done) {
   const auto prepare = [&](TxnRead& read) -> absl::Status {
     read.version = request.version();
     read.is_heavy = true;

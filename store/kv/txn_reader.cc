@@ -78,6 +78,7 @@ void TxnReader::ReadAtLeader(TxnRead read, env::Instant deadline) {
   const auto wait = [&] {
     const env::Instant until = std::min(deadline, store_.clock->Now() + kLeaderCheckInterval);
     auto resume = [this, deadline, until, read = std::move(read)](absl::Status status) mutable {
+      EndStage(read.ticket, Ticket::kLocks, store_.clock->Now());
       const bool has_time = absl::IsDeadlineExceeded(status) && until < deadline;
       if (!status.ok() && !has_time) return std::move(read.done)(std::move(status));
       ReadAtLeader(std::move(read), deadline);
@@ -94,6 +95,7 @@ void TxnReader::ReadAtLeader(TxnRead read, env::Instant deadline) {
 
 void TxnReader::AwaitPermit(TxnRead read, std::optional<uint64_t> term) {
   const kvrpcpb::Context& context = *read.context;
+  Ticket* const ticket = read.ticket;
   store_.reader->Read(
       context, Access::kAny,
       [this, term, read = std::move(read)](absl::StatusOr<ReadPermit> permit) mutable {
@@ -101,7 +103,8 @@ void TxnReader::AwaitPermit(TxnRead read, std::optional<uint64_t> term) {
           permit = errors::StaleCommand();
         }
         Serve(std::move(read), std::move(permit));
-      });
+      },
+      ticket);
 }
 
 void TxnReader::Serve(TxnRead read, absl::StatusOr<ReadPermit> permit) {
@@ -111,17 +114,17 @@ void TxnReader::Serve(TxnRead read, absl::StatusOr<ReadPermit> permit) {
     if (status.has_value()) [[likely]]
       return std::move(read.done)(*std::move(status));
   }
-  const env::Instant deadline = store_.reader->DeadlineOf(*read.context);
+  const ReadOrder order(store_.reader->DeadlineOf(*read.context), read.ticket);
   if (read.serve != nullptr) {
     ReadExecutor* const executor = store_.ExecutorForKeys(read.is_heavy);
     rpc::Done done = std::move(read.done);
     auto serve = [this, read = std::move(read), permit = *std::move(permit)]() mutable {
       return ServeNow(read, permit);
     };
-    return executor->Run(deadline, ReadKeys(store_.in_flight, std::move(serve)), std::move(done));
+    return executor->Run(order, ReadKeys(store_.in_flight, std::move(serve)), std::move(done));
   }
   ReadExecutor* const executor = read.executor == nullptr ? store_.executor : read.executor;
-  RangeRead range{*std::move(permit), deadline, read.is_heavy, nullptr, std::move(read.done)};
+  RangeRead range{*std::move(permit), order, read.is_heavy, nullptr, std::move(read.done)};
   range.open = [this, read = std::move(read)](
                    RegionSnapshot& snapshot) mutable -> absl::StatusOr<std::unique_ptr<RangeJob>> {
     RETURN_IF_ERROR(CheckSafePoint(read));

@@ -42,6 +42,8 @@ struct TxnRead {
   absl::AnyInvocable<absl::StatusOr<std::unique_ptr<RangeJob>>(const TxnRead&, RegionSnapshot&)>
       open;
   rpc::Done done;
+  // It may be null, and lives until `done` is called.
+  Ticket* ticket = nullptr;
 };
 
 class TxnReader {

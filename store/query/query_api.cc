@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/errors/errors.h"
+#include "store/request/method.h"
 
 namespace flotilla::store {
 
@@ -68,12 +69,14 @@ absl::Status QueryApi::RunMap(std::string_view sql, const Piece& piece,
   return status;
 }
 
-void QueryApi::Bind(rpc::MethodBinder& binder) {
-  binder.Bind("flotilla.query.v1.Queries/Map", &QueryApi::Map, this);
+void QueryApi::AddMethods(Methods& methods) {
+  methods.Add(
+      &QueryApi::Map, this,
+      {"flotilla.query.v1.Queries/Map", kApplications, WorkClass::kQuery, ItsRange<auth::kRead>});
 }
 
 void QueryApi::Map(const query::v1::MapRequest& request, query::v1::MapResponse* response,
-                   rpc::Done done) {
+                   Responder done) {
   if (!*limits_.is_enabled) {
     return Reply(errors::kQueriesOff.Status("its option query.enabled is false"), response,
                  std::move(done));

@@ -11,7 +11,6 @@
 
 #include "common/base/mutex.h"
 #include "common/metrics/registry.h"
-#include "common/rpc/method_binder.h"
 #include "store/kv/piece_reader.h"
 #include "store/query/mapper.h"
 
@@ -23,12 +22,12 @@ class QueryApi {
   QueryApi(const KvDependencies& store, const QueryLimits& limits, PieceReader* pieces,
            metrics::Registry* metrics);
 
-  void Bind(rpc::MethodBinder& binder);
+  void AddMethods(Methods& methods);
 
  private:
   class Sink;
 
-  void Map(const query::v1::MapRequest& request, query::v1::MapResponse* response, rpc::Done done);
+  void Map(const query::v1::MapRequest& request, query::v1::MapResponse* response, Responder done);
   absl::Status RunMap(std::string_view sql, const Piece& piece, query::v1::MapResponse& response);
 
   const QueryLimits limits_;

@@ -60,9 +60,12 @@ absl::Status CheckGivenUp(const std::vector<metapb::Store>& stores, const std::s
 }  // namespace
 
 void SurvivorsApi::Bind(rpc::MethodBinder& binder) {
-  binder.Bind("flotilla.recovery.v1.Survivors/Survey", &SurvivorsApi::Survey, this);
-  binder.Bind("flotilla.recovery.v1.Survivors/Revive", &SurvivorsApi::Revive, this);
-  binder.Bind("flotilla.recovery.v1.Survivors/CreateEmpty", &SurvivorsApi::CreateEmpty, this);
+  binder.Bind({"flotilla.recovery.v1.Survivors/Survey", auth::kAdmins}, &SurvivorsApi::Survey,
+              this);
+  binder.Bind({"flotilla.recovery.v1.Survivors/Revive", auth::kAdmins}, &SurvivorsApi::Revive,
+              this);
+  binder.Bind({"flotilla.recovery.v1.Survivors/CreateEmpty", auth::kAdmins},
+              &SurvivorsApi::CreateEmpty, this);
 }
 
 absl::Status SurvivorsApi::CheckCluster(uint64_t cluster_id) const {

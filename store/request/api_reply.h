@@ -15,7 +15,9 @@
 
 namespace kvrpcpb {
 class CheckSecondaryLocksResponse;
+class CommitResponse;
 class PessimisticRollbackResponse;
+class PrewriteResponse;
 }  // namespace kvrpcpb
 
 namespace flotilla::store {
@@ -83,6 +85,45 @@ void Reply(const absl::Status& status, Response* response, rpc::Done done) {
     SetFault(std::string(status.message()), response);
   }
   std::move(done)(absl::OkStatus());
+}
+
+template <typename Response>
+concept HasRegionErrors = requires(Response response) {
+  response.has_region_error();
+};
+
+template <typename Response>
+bool HasKeyError(const Response& response) {
+  if constexpr (requires { response.errors_size(); }) {
+    return response.errors_size() > 0;
+  } else if constexpr (requires { response.has_error(); }) {
+    return response.has_error();
+  } else if constexpr (requires { response.error().empty(); }) {
+    return !response.error().empty();
+  } else if constexpr (requires { response.other_error(); }) {
+    return response.has_locked() || !response.other_error().empty();
+  } else {
+    return false;
+  }
+}
+
+// For a refusal at the entrance. Clients take the status of an RPC for an outage, so it
+// goes into the response.
+template <typename Response>
+void RefuseRequest(const absl::Status& refusal, Response* response, rpc::Done done) {
+  if constexpr (std::is_same_v<Response, kvrpcpb::CommitResponse> ||
+                std::is_same_v<Response, kvrpcpb::PrewriteResponse>) {
+    // An earlier attempt may have committed. After a key error clients would report a failure, but
+    // after a region error they still know that the outcome is undetermined.
+    if (!ToReplyError(refusal, response->mutable_region_error())) {
+      *response->mutable_region_error() = errors::RequestFault(std::string(refusal.message()));
+    }
+    std::move(done)(absl::OkStatus());
+  } else if constexpr (HasRegionErrors<Response>) {
+    Reply(refusal, response, std::move(done));
+  } else {
+    std::move(done)(refusal);
+  }
 }
 
 }  // namespace flotilla::store

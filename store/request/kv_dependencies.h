@@ -10,11 +10,11 @@
 #include "common/env/clock.h"
 #include "common/multiraft/proposal.h"
 #include "common/rpc/done.h"
+#include "store/admission/write_queue.h"
 #include "store/format/key_codec.h"
 #include "store/request/local_reader.h"
 #include "store/request/read_executor.h"
 #include "store/request/table_maker.h"
-#include "store/request/write_admission.h"
 #include "store/split/region_splitter.h"
 #include "tikv/kvrpcpb.pb.h"
 
@@ -34,9 +34,9 @@ struct KvLimits {
 class HistoryWrites {
  public:
   virtual ~HistoryWrites() = default;
-  // True: it has taken a write with history. `context` and `permit` live until its callback.
+  // True: it has taken a write with history. `context` and `ticket` live until its callback.
   virtual bool Takes(const kvrpcpb::Context& context, const RegionView& view,
-                     multiraft::Proposal& proposal, rpc::Permit* permit) = 0;
+                     multiraft::Proposal& proposal, Ticket* ticket) = 0;
 };
 
 // What handlers need of the store. All must outlive them.
@@ -49,7 +49,7 @@ struct KvDependencies {
   LocalReader* reader = nullptr;
   multiraft::Replicator* replicator = nullptr;
   // Null: writes are not limited.
-  WriteAdmission* admission = nullptr;
+  WriteQueue* writes = nullptr;
   ReadExecutor* executor = nullptr;
   // For short reads of keys that are not in memory. Null: `executor`, which has the long reads.
   ReadExecutor* key_executor = nullptr;
@@ -65,6 +65,12 @@ struct KvDependencies {
   // It erases engine ranges in the whole cluster (resolve/range_destroyer.h).
   std::function<void(const kvrpcpb::Context&, std::vector<KeyRange>, rpc::Done)> destroy = nullptr;
 
+  // See WriteQueue::Propose.
+  void Propose(RegionId region_id, multiraft::Proposal&& proposal, Ticket* ticket,
+               bool is_urgent = false) const {
+    if (writes == nullptr) return replicator->Propose(region_id, std::move(proposal));
+    writes->Propose(region_id, std::move(proposal), ticket, is_urgent);
+  }
   ReadExecutor* ExecutorForKeys(bool is_heavy) const {
     return is_heavy || key_executor == nullptr ? executor : key_executor;
   }

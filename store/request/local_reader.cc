@@ -58,13 +58,8 @@ absl::Status CheckFence(const Region& region, const std::string& source, Access 
 }  // namespace
 
 LocalReader::LocalReader(StoreId store_id, const RegionIndex* index,
-                         multiraft::Replicator* replicator, const env::Clock* clock,
-                         env::Duration slow_after)
-    : store_id_(store_id),
-      index_(index),
-      replicator_(replicator),
-      clock_(clock),
-      slow_(slow_after) {}
+                         multiraft::Replicator* replicator, const env::Clock* clock)
+    : store_id_(store_id), index_(index), replicator_(replicator), clock_(clock) {}
 
 absl::StatusOr<RegionViewPtr> LocalReader::Admit(const kvrpcpb::Context& context,
                                                  Access access) const {
@@ -119,7 +114,8 @@ absl::StatusOr<ReadPermit> LocalReader::PermitNow(const kvrpcpb::Context& contex
   return ReadPermit::ForReplica(std::move(view));
 }
 
-void LocalReader::AskGroup(const kvrpcpb::Context& context, RegionViewPtr view, ServeLater serve) {
+void LocalReader::AskGroup(const kvrpcpb::Context& context, RegionViewPtr view, Ticket* ticket,
+                           ServeLater serve) {
   if (context.stale_read()) {
     std::move(serve)(DataIsNotReady(*view));
     return;
@@ -138,9 +134,9 @@ void LocalReader::AskGroup(const kvrpcpb::Context& context, RegionViewPtr view, 
   multiraft::ReadRequest request;
   request.deadline = DeadlineOf(context);
   request.epoch_version = view->region.version();
-  request.callback = [this, &context, region_id = view->region.id(), asked = clock_->Now(),
+  request.callback = [this, &context, ticket,
                       serve = std::move(serve)](absl::Status status) mutable {
-    MeasureWait(region_id, asked);
+    EndStage(ticket, Ticket::kReadIndex, clock_->Now());
     if (status.ok()) {
       std::move(serve)(PermitNow(context));
     } else {
@@ -148,15 +144,6 @@ void LocalReader::AskGroup(const kvrpcpb::Context& context, RegionViewPtr view, 
     }
   };
   replicator_->Read(view->region.id(), std::move(request));
-}
-
-void LocalReader::MeasureWait(RegionId region_id, env::Instant asked) {
-  const env::Instant now = clock_->Now();
-  if (!slow_.IsSlow(now - asked)) [[likely]]
-    return;
-  slow_.Write(now, now - asked, [&] {
-    return fmt::format("region {}: ReadIndex took {:.3f} s", region_id, env::Seconds(now - asked));
-  });
 }
 
 void LocalReader::ReadBehindProposals(const kvrpcpb::Context& context, RegionViewPtr view,

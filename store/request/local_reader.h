@@ -14,8 +14,8 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "common/env/clock.h"
-#include "common/env/log_window.h"
 #include "common/multiraft/proposal.h"
+#include "store/admission/ticket.h"
 #include "store/range/region_snapshot.h"
 #include "store/region/region_index.h"
 #include "tikv/kvrpcpb.pb.h"
@@ -32,10 +32,9 @@ enum class Access {
 
 class LocalReader {
  public:
-  // All must outlive the reader. Reads whose ReadIndex took `slow_after` or longer are logged; 0:
-  // none.
+  // All must outlive the reader.
   LocalReader(StoreId store_id, const RegionIndex* index, multiraft::Replicator* replicator,
-              const env::Clock* clock, env::Duration slow_after = {});
+              const env::Clock* clock);
 
   // The region that the request is for, if the request fits it: StoreNotMatch, RegionNotFound,
   // MismatchPeerId, StaleCommand, EpochNotMatch, FlashbackInProgress, Standby otherwise.
@@ -49,7 +48,7 @@ class LocalReader {
   // lease, else later on a raft or apply worker's, which it must not block. `context` must live
   // until then.
   template <typename Serve>
-  void Read(const kvrpcpb::Context& context, Access access, Serve serve) {
+  void Read(const kvrpcpb::Context& context, Access access, Serve serve, Ticket* ticket = nullptr) {
     absl::StatusOr<RegionViewPtr> view = Admit(context, access);
     if (!view.ok()) [[unlikely]] {
       serve(std::move(view).status());
@@ -60,7 +59,7 @@ class LocalReader {
       serve(ReadPermit{*std::move(view), generation});
       return;
     }
-    AskGroup(context, *std::move(view), std::move(serve));
+    AskGroup(context, *std::move(view), ticket, std::move(serve));
   }
 
   // None: the lease does not hold, or the region has changed.
@@ -82,17 +81,15 @@ class LocalReader {
     view.peer->lease.NoteUse();
     return true;
   }
-  void AskGroup(const kvrpcpb::Context& context, RegionViewPtr view, ServeLater serve);
+  void AskGroup(const kvrpcpb::Context& context, RegionViewPtr view, Ticket* ticket,
+                ServeLater serve);
   // A read behind all that was proposed before: for the short time of a split.
   void ReadBehindProposals(const kvrpcpb::Context& context, RegionViewPtr view, ServeLater serve);
-  // The group has answered a read that was asked at `asked`.
-  void MeasureWait(RegionId region_id, env::Instant asked);
 
   const StoreId store_id_;
   const RegionIndex* const index_;
   multiraft::Replicator* const replicator_;
   const env::Clock* const clock_;
-  env::SlowLog slow_;
 };
 
 }  // namespace flotilla::store

@@ -87,14 +87,14 @@ std::optional<absl::Status> TryBriefly(SnapshotJob& job) {
 }  // namespace
 
 void ReadRange(const engine::KvEngine* engine, ReadExecutor* executor, RangeRead read) {
-  const env::Instant deadline = read.deadline;
+  const ReadOrder order = read.order;
   const bool is_heavy = read.is_heavy;
   ReadExecutor::Work done = std::move(read.done);
   auto job = std::make_unique<SnapshotJob>(engine, std::move(read));
   if (!is_heavy) {
     if (auto status = TryBriefly(*job)) return std::move(done)(*std::move(status));
   }
-  executor->Run(deadline, std::move(job), std::move(done));
+  executor->Run(order, std::move(job), std::move(done));
 }
 
 std::optional<absl::Status> TryReadKeys(const rpc::InFlight* room,

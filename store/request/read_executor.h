@@ -13,6 +13,7 @@
 #include "absl/status/status.h"
 #include "common/env/clock.h"
 #include "common/rpc/in_flight.h"
+#include "store/admission/ticket.h"
 #include "store/range/range_job.h"
 #include "store/range/region_snapshot.h"
 
@@ -21,6 +22,16 @@ namespace flotilla::store {
 // An executor lets only few answers at a time grow beyond this.
 inline constexpr uint64_t kLargeAnswerBytes = 4 << 20;
 
+// What decides the order of a read.
+struct ReadOrder {
+  // The ticket lives until the read is answered.
+  ReadOrder(env::Instant until, Ticket* of_request = nullptr)  // NOLINT: a deadline suffices.
+      : deadline(until), ticket(of_request) {}
+
+  env::Instant deadline;
+  Ticket* ticket;
+};
+
 // Where work that may take milliseconds is done. Thread-safe.
 class ReadExecutor {
  public:
@@ -28,15 +39,15 @@ class ReadExecutor {
 
   virtual ~ReadExecutor() = default;
   // Runs `job`, which may be null, and then calls `work` exactly once: with the job's outcome, with
-  // DeadlineExceeded when a turn came after `deadline`, or at once with ServerIsBusy when too much
-  // waits.
-  virtual void Run(env::Instant deadline, std::unique_ptr<RangeJob> job, Work work) = 0;
+  // DeadlineExceeded when a turn came after the deadline, or at once with ServerIsBusy when too
+  // much waits.
+  virtual void Run(ReadOrder order, std::unique_ptr<RangeJob> job, Work work) = 0;
 };
 
 // A client's read of a range, raw or transactional.
 struct RangeRead {
   ReadPermit permit;
-  env::Instant deadline;
+  ReadOrder order;
   // False: it is tried on the caller's thread first.
   bool is_heavy = false;
   // Makes the job that fills in the response, from the beginning.

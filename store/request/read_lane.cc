@@ -6,6 +6,7 @@
 #include <chrono>
 #include <utility>
 
+#include "common/base/fair_shares.h"
 #include "common/base/status_macros.h"
 #include "common/engine/read_attempt.h"
 #include "common/errors/region_error.h"
@@ -53,11 +54,7 @@ class ReadLane::Worker final : public env::Stage, public engine::DiskWait::Liste
 };
 
 ReadLane::ReadLane(const env::Clock* clock, const rpc::InFlight* in_flight, Options options)
-    : options_(std::move(options)),
-      clock_(clock),
-      in_flight_(in_flight),
-      slow_(options_.slow_after),
-      queue_(in_flight) {
+    : options_(std::move(options)), clock_(clock), in_flight_(in_flight), queue_(in_flight) {
   for (int i = 0; i < options_.threads; ++i) {
     idle_.insert(idle_.begin(), workers_.emplace_back(std::make_unique<Worker>(this, i)).get());
   }
@@ -82,16 +79,18 @@ void ReadLane::Stop() {
   }
 }
 
-void ReadLane::Run(env::Instant deadline, std::unique_ptr<RangeJob> job, Work work) {
+void ReadLane::Run(ReadOrder order, std::unique_ptr<RangeJob> job, Work work) {
   const env::Instant now = clock_->Now();
-  Read read{deadline, now, now, std::move(job), std::move(work)};
+  EndStage(order.ticket, Ticket::kHandler, now);
+  Read read{order.deadline, now, order.ticket, std::move(job), std::move(work)};
   absl::Status refusal;
   env::Waker* waker = nullptr;
   {
     MutexLock lock(mutex_);
     if (is_stopped_) {
       refusal = Stopping();
-    } else if (queue_.new_reads() >= kMaxWaiting) {
+    } else if (!FairShares::Allows(kMaxWaiting, queue_.NewReadsOf(FlowOf(read.ticket)),
+                                   queue_.new_reads())) {
       refusal = errors::ServerIsBusy("too many reads are queued", kBackoffMs);
     } else {
       ++load_.unfinished;
@@ -176,7 +175,7 @@ bool ReadLane::RunTurn(Worker& worker) {
 absl::Status ReadLane::Step(Read& read, engine::Budget& budget) {
   const env::Instant now = clock_->Now();
   const bool is_new = ++read.turns == 1;
-  if (is_new) read.begun = now;
+  if (is_new) EndStage(read.ticket, Ticket::kReadQueue, now);
   if (now >= read.deadline) {
     return absl::DeadlineExceededError(is_new ? "the read's deadline passed while it was queued"
                                               : "the read's deadline has passed");
@@ -204,16 +203,8 @@ bool ReadLane::Requeue(Worker& worker, Read& read) {
 void ReadLane::Finish(Read& read, absl::Status status) {
   // The job points into the request, which ends with `work`.
   read.job.reset();
+  EndStage(read.ticket, Ticket::kRead, clock_->Now());
   std::exchange(read.work, nullptr)(std::move(status));
-  const env::Instant end = clock_->Now();
-  if (!slow_.IsSlow(end - read.came)) [[likely]]
-    return;
-  slow_.Write(end, end - read.came, [&] {
-    return fmt::format("a {} took {:.3f} s: {:.3f} s queued, {:.3f} s reading",
-                       options_.has_only_keys ? "read from the disk" : "long read",
-                       env::Seconds(end - read.came), env::Seconds(read.begun - read.came),
-                       env::Seconds(end - read.begun));
-  });
 }
 
 void ReadLane::EndTurn(Worker& worker) {

@@ -16,7 +16,6 @@
 #include <vector>
 
 #include "common/base/mutex.h"
-#include "common/env/log_window.h"
 #include "common/env/stage.h"
 #include "common/metrics/registry.h"
 #include "store/admission/pacer.h"
@@ -27,7 +26,7 @@ namespace flotilla::store {
 
 class ReadLane final : public ReadExecutor {
  public:
-  // Reads that may wait to begin; more are refused with ServerIsBusy.
+  // Reads of one flow that may wait to begin (FairShares); more are refused with ServerIsBusy.
   static constexpr size_t kMaxWaiting = 4096;
   // Reads that have become long or large; one more is refused with ServerIsBusy.
   static constexpr size_t kMaxLong = 64;
@@ -44,13 +43,11 @@ class ReadLane final : public ReadExecutor {
     // Its reads hold no memory between turns. So they begin even while the answers in flight take
     // too much, and kMaxWaiting of them may wait for room.
     bool has_only_keys = false;
-    // Reads that took this long are logged; 0: none.
-    env::Duration slow_after = {};
     // If it is set, the threads pause between turns while clients suffer.
     Pacer::AreClientsWell are_clients_well = nullptr;
   };
   struct Load {
-    // They have not begun.
+    // Reads that have had no turn yet.
     size_t waiting = 0;
     size_t unfinished = 0;
     size_t on_disk = 0;
@@ -64,7 +61,7 @@ class ReadLane final : public ReadExecutor {
   // Unfinished and later reads fail with Unavailable. REQUIRES: no stage runs any more.
   void Stop();
 
-  void Run(env::Instant deadline, std::unique_ptr<RangeJob> job, Work work) override;
+  void Run(ReadOrder order, std::unique_ptr<RangeJob> job, Work work) override;
 
   Load load() const;
   // From the arrival of each read until its first turn.
@@ -92,7 +89,6 @@ class ReadLane final : public ReadExecutor {
   const Options options_;
   const env::Clock* const clock_;
   const rpc::InFlight* const in_flight_;
-  env::SlowLog slow_;
   metrics::Histogram wait_seconds_{metrics::LatencyBounds()};
   std::vector<std::unique_ptr<Worker>> workers_;
   mutable Mutex mutex_;

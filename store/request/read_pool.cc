@@ -7,23 +7,22 @@ namespace flotilla::store {
 namespace {
 
 ReadLane::Options OptionsOf(std::string name, const ReadPoolSize& size,
-                            ReadPoolSize::Lane ReadPoolSize::*lane, env::Duration slow_after) {
+                            ReadPoolSize::Lane ReadPoolSize::*lane) {
   return {.name = std::move(name),
           .cores = (size.*lane).cores,
           .threads = (size.*lane).threads,
           .large_waits = size.large_waits,
-          .has_only_keys = lane == &ReadPoolSize::keys,
-          .slow_after = slow_after};
+          .has_only_keys = lane == &ReadPoolSize::keys};
 }
 
 }  // namespace
 
 ReadPool::ReadPool(const ReadPoolSize& size, const env::Clock* clock,
                    const rpc::InFlight* in_flight, metrics::Registry* metrics,
-                   env::Duration slow_after, Pacer::AreClientsWell are_clients_well)
-    : keys_(clock, in_flight, OptionsOf("keys", size, &ReadPoolSize::keys, slow_after)),
-      scans_(clock, in_flight, OptionsOf("read", size, &ReadPoolSize::scans, slow_after)),
-      plans_(clock, in_flight, OptionsOf("plans", size, &ReadPoolSize::plans, slow_after)),
+                   Pacer::AreClientsWell are_clients_well)
+    : keys_(clock, in_flight, OptionsOf("keys", size, &ReadPoolSize::keys)),
+      scans_(clock, in_flight, OptionsOf("read", size, &ReadPoolSize::scans)),
+      plans_(clock, in_flight, OptionsOf("plans", size, &ReadPoolSize::plans)),
       pieces_(clock, in_flight,
               {.name = "pieces",
                .cores = size.piece_threads,

@@ -25,10 +25,9 @@ struct ReadPoolSize {
 
 class ReadPool {
  public:
-  // All must outlive it. Reads that took `slow_after` or longer are logged; 0: none.
+  // All must outlive it.
   ReadPool(const ReadPoolSize& size, const env::Clock* clock, const rpc::InFlight* in_flight,
-           metrics::Registry* metrics, env::Duration slow_after = {},
-           Pacer::AreClientsWell are_clients_well = nullptr);
+           metrics::Registry* metrics, Pacer::AreClientsWell are_clients_well = nullptr);
 
   void AddStages(env::Scheduler& scheduler);
   // Unfinished and later reads fail with Unavailable. REQUIRES: no stage runs any more.

@@ -19,7 +19,8 @@ Line After(Line line) { return static_cast<Line>((static_cast<int>(line) + 1) % 
 
 void ReadQueue::Add(Read read) {
   const env::Instant deadline = read.deadline;
-  new_.emplace_hint(new_.end(), deadline, std::move(read));
+  const env::Flow flow = FlowOf(read.ticket);
+  new_.Push(flow, 1, std::move(read), deadline);
 }
 
 bool ReadQueue::HasTurnIn(Line line, Cores cores) const {
@@ -47,7 +48,7 @@ std::optional<ReadQueue::Read> ReadQueue::Take(env::Instant now, Cores cores) {
   for (int tried = 0; tried < kLines; ++tried) {
     const Line line = std::exchange(next_, After(next_));
     if (!HasTurnIn(line, cores)) continue;
-    if (line == Line::kNew) return std::move(new_.extract(new_.begin()).mapped());
+    if (line == Line::kNew) return new_.Pop();
     Read read = std::move(ReadsIn(line).front());
     ReadsIn(line).pop_front();
     of_short_reads_ = kTurn;
@@ -97,9 +98,7 @@ void ReadQueue::Requeue(Read read) {
 }
 
 std::vector<ReadQueue::Read> ReadQueue::TakeAll() {
-  std::vector<Read> all;
-  for (auto& [deadline, read] : new_) all.push_back(std::move(read));
-  new_.clear();
+  std::vector<Read> all = new_.TakeAll();
   for (std::deque<Read>* const reads : {&begun_, &long_, &large_}) {
     std::ranges::move(*reads, std::back_inserter(all));
     reads->clear();

@@ -1,6 +1,6 @@
-// The order in which the reads of a lane get their turns. They begin in the order of their
-// deadlines. New, begun, long and large reads then alternate, so that a short one does not wait for
-// the end of a long one.
+// The order in which the reads of a lane get their turns. Flows take turns to begin one, each
+// in the order of its deadlines. New, begun, long and large reads then alternate, so that a short
+// one does not wait for the end of a long one.
 //
 // Not thread-safe.
 #ifndef FLOTILLA_STORE_REQUEST_READ_QUEUE_H_
@@ -9,7 +9,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
-#include <map>
 #include <memory>
 #include <optional>
 #include <vector>
@@ -34,7 +33,7 @@ class ReadQueue {
   struct Read {
     env::Instant deadline;
     env::Instant came;
-    env::Instant begun;
+    Ticket* ticket = nullptr;
     std::unique_ptr<RangeJob> job;
     ReadExecutor::Work work;
     int turns = 0;
@@ -62,7 +61,8 @@ class ReadQueue {
   void Requeue(Read read);
   std::vector<Read> TakeAll();
 
-  size_t new_reads() const { return new_.size(); }
+  size_t new_reads() const { return new_.backlog().items; }
+  size_t NewReadsOf(env::Flow flow) const { return new_.BacklogOf(flow).items; }
   size_t long_or_large_reads() const { return long_.size() + large_.size(); }
   bool has_large_reads() const { return !large_.empty(); }
 
@@ -72,8 +72,7 @@ class ReadQueue {
   std::deque<Read>& ReadsIn(Line line);
 
   const rpc::InFlight* const in_flight_;
-  // By deadline; of one deadline, in the order in which they came.
-  std::multimap<env::Instant, Read> new_;
+  env::FairQueue<Read> new_{/*credit=*/64};
   std::deque<Read> begun_;
   std::deque<Read> long_;
   std::deque<Read> large_;

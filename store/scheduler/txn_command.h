@@ -10,6 +10,7 @@
 #include "absl/functional/any_invocable.h"
 #include "common/env/clock.h"
 #include "common/rpc/done.h"
+#include "store/admission/ticket.h"
 #include "store/region/region_index.h"
 #include "store/txn/commands.h"
 
@@ -59,8 +60,10 @@ struct TxnCommand {
   bool is_deferrable = false;
   // Its response has values, which need room among the answers in flight.
   bool returns_values = false;
-  // Null: the write does not wait for its turn.
-  std::unique_ptr<rpc::Permit> permit;
+  // False: others wait for it, so it passes the queue of writes.
+  bool may_queue = false;
+  // It may be null, and lives until `done` is called.
+  Ticket* ticket = nullptr;
   // Fills in the response. It is called again after each wait for a lock, and if one of its reads
   // has failed for want of the disk. `max_ts`: see txn::Prewrite.
   absl::AnyInvocable<absl::Status(std::optional<txn::Timestamp> max_ts, TxnDecision&)> decide;

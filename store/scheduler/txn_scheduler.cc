@@ -86,10 +86,10 @@ void TxnScheduler::Start(TxnCommand command) {
   }
   const txn::Timestamp version = task->command.reads_at;
   if (guard_->TryRaise(version)) [[likely]]
-    return AwaitTurn(std::move(task));
+    return Latch(std::move(task));
   guard_->RaiseAfterCheck(version, [this, task = std::move(task)](absl::Status status) mutable {
     if (!status.ok()) return Finish(std::move(task), std::move(status));
-    AwaitTurn(std::move(task));
+    Latch(std::move(task));
   });
 }
 
@@ -115,27 +115,14 @@ void TxnScheduler::RunInternal(RegionViewPtr view, std::vector<std::string> engi
   Run(std::move(command));
 }
 
-void TxnScheduler::AwaitTurn(TaskPtr task) {
-  rpc::Permit* const permit = task->command.permit.get();
-  if (permit == nullptr || permit->is_due()) [[likely]]
-    return Latch(std::move(task));
-  // The turn comes on an apply worker, which must not read the engine for others.
-  permit->AwaitTurn([this, task = std::move(task)]() mutable {
-    Post([this, task = std::move(task)](const absl::Status&) mutable { Latch(std::move(task)); });
-  });
-}
-
 void TxnScheduler::Latch(TaskPtr task) {
   if (is_stopped_) [[unlikely]]
     return Finish(std::move(task), StoreIsStopping());
   const bool is_large = task->command.keys.size() > limits_.max_inline_pairs;
-  std::unique_ptr<rpc::Permit> permit = std::move(task->command.permit);
   Wakeups wakeups;
   Enqueue(std::move(task), wakeups);
-  // A command that waits gives up its permit, for which the command ahead of it may be waiting.
   if (wakeups.latched.empty()) return Deliver(std::move(wakeups));
   task = std::move(wakeups.latched.front());
-  task->command.permit = std::move(permit);
   is_large ? Resume(std::move(task)) : ConfirmLeader(std::move(task));
 }
 
@@ -239,9 +226,9 @@ void TxnScheduler::Evaluate(TaskPtr task, const ReadPermit& permit,
   const bool is_bulk = task->command.is_bulk;
   if (const auto decided = is_bulk ? std::nullopt : TryReadKeys(room, decide)) [[likely]]
     return Conclude(std::move(task), permit, *decided);
-  const env::Instant deadline = task->deadline;
+  const ReadOrder order(task->deadline, task->command.ticket);
   store_.ExecutorForKeys(/*is_heavy=*/is_bulk)
-      ->Run(deadline, ReadKeys(room, decide),
+      ->Run(order, ReadKeys(room, decide),
             [this, permit, task = std::move(task)](const absl::Status& decided) mutable {
               Conclude(std::move(task), permit, decided);
             });
@@ -267,8 +254,6 @@ void TxnScheduler::Conclude(TaskPtr task, const ReadPermit& permit, const absl::
 }
 
 void TxnScheduler::MakeTables(TaskPtr task) {
-  // Other writes must not wait for their turn behind work in the background.
-  task->command.permit.reset();
   std::string write = std::exchange(task->decision.command, {});
   const env::Instant deadline = task->deadline;
   store_.tables->Convert(
@@ -291,9 +276,8 @@ void TxnScheduler::SyncMaxTs(TaskPtr task, uint64_t key) {
 void TxnScheduler::Propose(TaskPtr task, bool own_entry) {
   TxnCommand& command = task->command;
   TxnDecision& decision = task->decision;
-  if (command.permit == nullptr && store_.admission != nullptr) {
-    command.permit = store_.admission->AcquireUrgent(decision.command.size());
-  }
+  Ticket* const ticket = command.ticket;
+  const bool is_urgent = !command.may_queue;
   task->claim->start_ts = command.start_ts;
   task->claim->locked = std::move(decision.locked);
   task->claim->unlocked = std::move(decision.unlocked);
@@ -309,10 +293,9 @@ void TxnScheduler::Propose(TaskPtr task, bool own_entry) {
   proposal.settled = std::move(task->claim);
   proposal.callback =
       [this, task = std::move(task)](const absl::StatusOr<multiraft::Applied>& applied) mutable {
-        if (applied.ok() && task->command.permit != nullptr) task->command.permit->OnExecuted();
         Finish(std::move(task), applied.status());
       };
-  store_.replicator->Propose(region_id, std::move(proposal));
+  store_.Propose(region_id, std::move(proposal), ticket, is_urgent);
 }
 
 void TxnScheduler::Finish(TaskPtr task, absl::Status status) {
@@ -366,7 +349,12 @@ void TxnScheduler::Release(Claim& claim) {
 }
 
 void TxnScheduler::Deliver(Wakeups wakeups) {
-  for (TaskPtr& task : wakeups.latched) Resume(std::move(task));
+  for (TaskPtr& task : wakeups.latched) {
+    EndStage(task->command.ticket, Ticket::kLocks, store_.clock->Now());
+    // Otherwise the commands of a contended key would pass the whole queue one after the other.
+    task->command.may_queue = false;
+    Resume(std::move(task));
+  }
   if (wakeups.starts_sweeps) {
     Post([this](const absl::Status& status) {
       // It began to wait while the store stopped.

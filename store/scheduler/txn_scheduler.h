@@ -91,7 +91,6 @@ class TxnScheduler final : public env::Stage {
   // The steps of a command, in order.
   void Start(TxnCommand command);
   void StartAll(std::vector<TxnCommand> commits);
-  void AwaitTurn(TaskPtr task);
   void Latch(TaskPtr task);
   void ConfirmLeader(TaskPtr task);
   void Decide(TaskPtr task, const ReadPermit& permit);

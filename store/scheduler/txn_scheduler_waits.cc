@@ -10,13 +10,11 @@ namespace flotilla::store {
 bool TxnScheduler::WaitForTurn(TaskPtr& task) {
   const env::Instant now = store_.clock->Now();
   if (task->has_turn || now >= task->deadline || is_stopped_) return false;
-  std::unique_ptr<rpc::Permit> permit;
   std::unique_ptr<Claim> claim;
   Wakeups wakeups;
   {
     MutexLock lock(mutex_);
     if (!waits_.AddIfBehind(*task, task->command.keys.front(), now, now + kWakeDelay)) return false;
-    permit = std::move(task->command.permit);
     claim = std::move(task->claim);
     task.release()->blocked = nullptr;
     has_waits_ = true;
@@ -37,7 +35,6 @@ bool TxnScheduler::WaitForLock(TaskPtr& task, kvrpcpb::KeyError& error) {
     return false;
   }
   task->blocked = &error;
-  task->command.permit.reset();
   // Released after the task is in the queue, so that it cannot miss the lock's release.
   const std::unique_ptr<Claim> claim = std::move(task->claim);
   Wakeups wakeups;

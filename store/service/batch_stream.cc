@@ -1,23 +1,19 @@
 #include "store/service/batch_stream.h"
 
 #include <algorithm>
-#include <atomic>
-#include <chrono>
-#include <memory>
+#include <optional>
 #include <utility>
-#include <vector>
 
-#include "absl/strings/str_cat.h"
-#include "common/base/mutex.h"
+#include "common/base/status_macros.h"
 #include "common/rpc/parsing_cost.h"
-#include "common/rpc/store_commands.h"
-#include "flotilla/batch_frame.pb.h"
-#include "store/request/api_reply.h"
+#include "store/request/local_reader.h"
 #include "store/service/unsupported.h"
-#include "tikv/tikvpb.pb.h"
 
 namespace flotilla::store {
 namespace {
+
+using tikvpb::BatchCommandsRequest;
+using tikvpb::BatchCommandsResponse;
 
 // What goes into one message.
 constexpr size_t kMaxAnswers = 1024;
@@ -34,39 +30,120 @@ constexpr size_t kLargeShare = 24 << 20;
 constexpr int kMaxHeldRequests = 128;
 // Interval at which a stream's client gets the store's health.
 constexpr env::Duration kFeedbackInterval = std::chrono::seconds(1);
+// This many answers of one region are worth a message of their own: the client can then work
+// while the store does. A client of many regions has other stores' answers to work on.
+constexpr size_t kEnoughAnswers = 64;
+
+absl::Status Unparsable() {
+  return absl::InvalidArgumentError("a request of the batch cannot be parsed");
+}
 
 }  // namespace
 
-void BatchCommands::OnMessage(BatchCommandsFrame* message) {
-  if (message->requests_size() != message->request_ids_size()) {
-    Close(absl::InvalidArgumentError("request_ids and requests differ in number"));
-    return;
+struct BatchStream::Commands {
+  struct Command {
+    const Method* method = nullptr;
+    const google::protobuf::FieldDescriptor* answer = nullptr;
+  };
+
+  Command Find(int field) const {
+    const auto index = static_cast<size_t>(field);
+    return index < by_field.size() ? by_field[index] : Command();
   }
-  if (message->requests().empty()) return;
+
+  std::vector<Command> by_field;
+  rpc::RegionErrorCounters region_errors;
+};
+
+// Without a method, its response is a whole BatchCommandsResponse::Response.
+struct BatchStream::Item final : Call {
+  explicit Item(BatchStream* of) : stream(of) {}
+  void Finish(std::unique_ptr<Call> self, absl::Status status) override {
+    const std::shared_ptr<BatchStream> held = std::move(keeps_stream);
+    held->Finish(ItemPtr(static_cast<Item*>(self.release())), status);
+  }
+  std::string address() const override { return stream->address_; }
+
+  BatchStream* const stream;
+  // It is set while a handler has the item.
+  std::shared_ptr<BatchStream> keeps_stream;
+  std::unique_ptr<Message> own_request;
+  std::unique_ptr<Message> own_response;
+  const google::protobuf::FieldDescriptor* answer = nullptr;
+  uint64_t id = 0;
+  // These two count as in flight.
+  size_t request_bytes = 0;
+  size_t answer_bytes = 0;
+};
+
+rpc::StreamAcceptor BatchStream::AcceptorFor(Entrance* entrance) {
+  auto commands = std::make_shared<Commands>(Commands{{}, {entrance->parts().metrics, "store"}});
+  const google::protobuf::Descriptor& answers = *BatchCommandsResponse::Response::descriptor();
+  for (int i = 0; i < answers.field_count(); ++i) {
+    for (const auto& method : entrance->methods().all()) {
+      const Method::Facts& facts = method->facts();
+      if (facts.response->GetDescriptor() != answers.field(i)->message_type() ||
+          !facts.rpc.name.starts_with("tikvpb.Tikv/"))
+        continue;
+      // The server checks the roles only for the stream as a whole.
+      CHECK(facts.rpc.callers.has_users && facts.rpc.callers.roles.Meets(tls::Role::kClient))
+          << facts.rpc.name;
+      const auto field = static_cast<size_t>(answers.field(i)->number());
+      commands->by_field.resize(std::max(commands->by_field.size(), field + 1));
+      commands->by_field[field] = {method.get(), answers.field(i)};
+    }
+  }
+  return [entrance, commands](std::shared_ptr<rpc::StreamControl> control) {
+    return std::make_shared<BatchStream>(entrance, commands, std::move(control));
+  };
+}
+
+BatchStream::BatchStream(Entrance* entrance, std::shared_ptr<Commands> commands,
+                         std::shared_ptr<rpc::StreamControl> control)
+    : entrance_(entrance),
+      in_flight_(entrance->parts().in_flight),
+      commands_(std::move(commands)),
+      address_(rpc::AddressIn(control->peer())),
+      control_(std::move(control)) {}
+
+BatchStream::~BatchStream() { Shrink(outstanding_, request_bytes_, answer_bytes_); }
+
+bool BatchStream::ReadyToRead() {
+  const rpc::InFlightLimits& limits = in_flight_->of_a_stream();
+  return large_ == nullptr && backlog_.size() <= rpc::kRequestsOfTurn &&
+         outstanding_ < limits.requests && request_bytes_ + answer_bytes_ < limits.bytes;
+}
+
+void BatchStream::OnMessage(Frame* message) {
   const auto control = Control();
   if (control == nullptr) return;
-  if (auth::CallerPtr caller = control->caller(); caller != caller_) {
-    caller_ = std::move(caller);
-    account_ = nullptr;
+  const int count = message->requests_size();
+  if (count != message->request_ids_size()) {
+    return control->Close(absl::InvalidArgumentError("request_ids and requests differ in number"));
   }
-  const size_t bytes = message->ByteSizeLong();
-  if (bytes > kLargeBytes || message->requests_size() > kManyRequests) {
-    large_ = std::make_unique<BatchCommandsFrame>();
+  if (count == 0) return;
+  if (auth::CallerPtr caller = control->caller(); caller != last_.caller) {
+    last_.caller = std::move(caller);
+    last_.account = nullptr;
+  }
+  size_t bytes = 0;
+  for (const std::string& request : message->requests()) bytes += request.size();
+  if (bytes > kLargeBytes || count > kManyRequests) {
+    large_ = std::make_unique<Frame>();
     large_->Swap(message);
     next_ = 0;
     return HandleLarge();
   }
-  const int count = message->requests_size();
-  absl::Status refusal = in_flight_->Enter(static_cast<size_t>(count), bytes);
+  const absl::Status refusal = in_flight_->Enter(static_cast<size_t>(count), bytes);
   if (!refusal.ok()) in_flight_->Grow(static_cast<size_t>(count), bytes);
-  Handle(message, 0, count, bytes, std::move(refusal));
+  Handle(message, 0, count, refusal);
 }
 
-void BatchCommands::HandleLarge() {
+void BatchStream::HandleLarge() {
   const size_t share = std::min(kLargeShare, in_flight_->of_a_stream().bytes);
   while (next_ < large_->requests_size()) {
     // Answers wake the stream, and leave room for more.
-    if (outstanding_bytes_.load() >= share) return;
+    if (request_bytes_ + answer_bytes_ >= share) return;
     const int from = next_;
     size_t bytes = 0;
     int end = from;
@@ -77,198 +154,170 @@ void BatchCommands::HandleLarge() {
     }
     if (!in_flight_->TryEnter(static_cast<size_t>(end - from), bytes)) return AwaitRoom();
     next_ = end;
-    Handle(large_.get(), from, end, bytes, absl::OkStatus());
+    Handle(large_.get(), from, end, absl::OkStatus());
   }
   large_ = nullptr;
 }
 
-void BatchCommands::AwaitRoom() {
+void BatchStream::AwaitRoom() {
   if (awaits_room_.exchange(true)) return;
   // A stream that ends meanwhile must give back what it has in flight.
   in_flight_->AwaitRoom([weak = weak_from_this()] {
-    const std::shared_ptr<BatchCommands> self = weak.lock();
+    const std::shared_ptr<BatchStream> self = weak.lock();
     if (self == nullptr) return;
     self->awaits_room_.store(false);
     if (const auto control = self->Control(); control != nullptr) control->Wake();
   });
 }
 
-void BatchCommands::Handle(BatchCommandsFrame* message, int from, int end, size_t bytes,
-                           absl::Status refusal) {
-  auto* batch = new Batch;
-  batch->stream = shared_from_this();
-  batch->bytes = bytes;
-  batch->came = metrics_->Now();
-  batch->refusal = std::move(refusal);
-  batch->caller = caller_;
-  const auto count = static_cast<size_t>(end - from);
-  batch->items.resize(count);
-  // One more, so that the batch lives until all its requests were dispatched.
-  batch->left = count + 1;
-  outstanding_.fetch_add(count);
-  outstanding_bytes_.fetch_add(bytes);
-  std::unique_ptr<env::WakeGate::Hold> hold;
+void BatchStream::Handle(Frame* message, int from, int end, const absl::Status& refusal) {
+  const Entrance::Parts& store = entrance_->parts();
+  const env::Instant now = store.clock->Now();
+  const bool takes_turns = store.sharing->IsShared(now);
+  outstanding_ += static_cast<size_t>(end - from);
+  std::optional<env::WakeGate::Hold> hold;
   for (int i = from; i < end; ++i) {
     if ((i - from) % kMaxHeldRequests == 0) hold.reset();
-    Item& item = batch->items[static_cast<size_t>(i - from)];
-    item.batch = batch;
-    item.id = message->request_ids(i);
     std::string& unparsed = *message->mutable_requests(i);
-    item.ticket.bytes = unparsed.size();
-    if (const BatchCommand write = WriteIn(unparsed); write != BatchCommand::CMD_NOT_SET) {
-      if (Refuse(write, unparsed, item)) continue;
-      if (hold == nullptr) hold = std::make_unique<env::WakeGate::Hold>(&apis_.gates->requests);
-    }
-    if (!MakeRoomToParse(unparsed, item)) continue;
-    const bool is_parsed = item.request.ParseFromString(unparsed);
+    auto item = std::make_unique<Item>(this);
+    item->id = message->request_ids(i);
+    item->caller = last_.caller;
+    item->charge.came = item->ticket.last = now;
+    item->charge.bytes = item->request_bytes = unparsed.size();
+    request_bytes_ += unparsed.size();
+    const absl::Status status = Prepare(unparsed, refusal, *item);
     // Not all of a large message should be there twice.
     if (message == large_.get()) std::string().swap(unparsed);
-    if (is_parsed) {
-      MaybeNameReader(item.request);
-      Dispatch(item.request.cmd_case(), batch->refusal, item);
+    if (item->method == nullptr) [[unlikely]] {
+      Finish(std::move(item), status);
+    } else if (takes_turns && status.ok()) {
+      backlog_.push_back(std::move(item));
     } else {
-      item.Finish(absl::InvalidArgumentError(absl::StrCat(
-          "request ", i, " of a batch of ", message->requests_size(), " cannot be parsed")));
+      if (!hold.has_value() && item->method->is_queued_write())
+        hold.emplace(&store.gates->requests);
+      Start(std::move(item), status);
     }
   }
-  batch->Leave();
+  MaybeAwaitTurn();
 }
 
-bool BatchCommands::Refuse(BatchCommand write, std::string& unparsed, Item& item) {
-  absl::Status refusal = item.batch->refusal;
-  if (refusal.ok()) {
-    const env::Duration allowed = LocalReader::TimeOf(MaxExecutionMsIn(unparsed));
-    auto permit = apis_.raw->AdmitWrite(unparsed.size(), allowed);
-    refusal = permit.status();
-    if (permit.ok()) item.permit = *std::move(permit);
+absl::Status BatchStream::Prepare(std::string_view unparsed, const absl::Status& refusal,
+                                  Item& item) {
+  const UnparsedCommand command(unparsed);
+  const auto [method, answer] = commands_->Find(command.field);
+  if (method == nullptr || !command.is_alone) [[unlikely]]
+    return PrepareOther(unparsed, refusal, item);
+  const Method::Facts& facts = method->facts();
+  item.method = method;
+  item.answer = answer;
+  item.own_response.reset(item.response = facts.response->New());
+  absl::Status status = facts.is_limited ? refusal : absl::OkStatus();
+  if (status.ok() && method->is_queued_write()) {
+    status = entrance_->Admit(*method, unparsed.size(),
+                              LocalReader::TimeOf(command.MaxExecutionMs()), item.charge.came);
   }
-  if (refusal.ok()) return false;
-  // The request is not kept. If it counted until the rest of its message is done, a flood of
-  // refused writes would use up the room for which large messages wait, and starve their streams.
-  item.batch->bytes -= unparsed.size();
-  Shrink(0, unparsed.size());
-  if (large_ != nullptr) std::string().swap(unparsed);
-  Dispatch(write, refusal, item);
-  Gather();
-  return true;
-}
-
-bool BatchCommands::MakeRoomToParse(const std::string& unparsed, Item& item) {
-  if (unparsed.size() <= rpc::kAlwaysParsedBytes) [[likely]]
-    return true;
-  absl::StatusOr<size_t> cost = rpc::ParsingCost(
-      unparsed, *BatchCommandsRequest::Request::descriptor(), in_flight_->max_parsing_bytes());
-  if (cost.ok()) {
-    item.batch->bytes += *cost;
-    outstanding_bytes_.fetch_add(*cost);
-    in_flight_->Grow(0, *cost);
-    return true;
+  if (!status.ok()) [[unlikely]] {
+    // Otherwise a flood of refused writes would use up the room for which large messages wait.
+    Shrink(0, std::exchange(item.request_bytes, 0));
+    if (const auto control = Control(); control != nullptr && method->is_queued_write())
+      control->Gather();
+    return status;
   }
-  const BatchCommand command = RefusableIn(unparsed);
-  command == BatchCommand::CMD_NOT_SET ? item.Finish(cost.status())
-                                       : Dispatch(command, cost.status(), item);
-  return false;
-}
-
-void BatchCommands::MaybeNameReader(const BatchCommandsRequest::Request& request) {
-  if (!request.has_get() && !request.has_scan() && !request.has_batchget() &&
-      !request.has_coprocessor()) {
-    return;
+  if (unparsed.size() > rpc::kAlwaysParsedBytes) [[unlikely]] {
+    ASSIGN_OR_RETURN(const size_t cost,
+                     rpc::ParsingCost(command.body, *facts.request->GetDescriptor(),
+                                      in_flight_->max_parsing_bytes()));
+    item.request_bytes += cost;
+    request_bytes_ += cost;
+    in_flight_->Grow(0, cost);
   }
-  const uint64_t version =
-      std::max({request.get().version(), request.scan().version(), request.batchget().version(),
-                request.coprocessor().start_ts()});
-  SnapshotReaders* const readers = apis_.txn->readers();
-  if (readers == nullptr || !readers->WantsCaller(version)) [[likely]]
-    return;
-  readers->SetCaller(version, address_);
-}
-
-bool BatchCommands::TryEnter(const Demand& demand, Item& item) {
-  if (!demand.is_counted) return true;
-  if (account_ == nullptr || account_->tenant->id != demand.keyspace) [[unlikely]] {
-    account_ =
-        apis_.tenants->accounts().Find(demand.keyspace, caller_ == nullptr ? "" : caller_->name);
+  item.own_request.reset(item.request = facts.request->New());
+  if (!item.request->ParseFromArray(command.body.data(), static_cast<int>(command.body.size()))) {
+    item.method = nullptr;
+    return Unparsable();
   }
-  item.ticket.account = account_;
-  item.ticket.demand = demand;
-  item.ticket.came = item.batch->came;
-  return apis_.tenants->TryEnter(item.ticket);
+  const uint64_t region = method->ContextOf(*item.request)->region_id();
+  last_.requests = std::exchange(last_.region, region) == region ? last_.requests + 1 : 1;
+  return entrance_->Examine(item, last_.account);
 }
 
-void BatchCommands::Audit(const Item& item) {
-  AuditedRequest entries(apis_.tenants, &apis_.users->codec(), *item.ticket.account, address_);
-  item.kind->audit(*item.call.request, *item.call.response, entries);
+absl::Status BatchStream::PrepareOther(std::string_view unparsed, const absl::Status& refusal,
+                                       Item& item) {
+  BatchCommandsRequest::Request request;
+  if (unparsed.size() > rpc::kAlwaysParsedBytes) {
+    RETURN_IF_ERROR(
+        rpc::ParsingCost(unparsed, *request.GetDescriptor(), in_flight_->max_parsing_bytes())
+            .status());
+  }
+  if (!request.ParseFromArray(unparsed.data(), static_cast<int>(unparsed.size())))
+    return Unparsable();
+  if (commands_->Find(request.cmd_case()).method != nullptr) {
+    request.GetReflection()->MutableUnknownFields(&request)->Clear();
+    return Prepare(request.SerializeAsString(), refusal, item);
+  }
+  auto response = std::make_unique<BatchCommandsResponse::Response>();
+  request.has_empty() ? response->mutable_empty()->set_test_id(request.empty().test_id())
+                      : RefuseUndeclared(request, response.get());
+  item.own_response = std::move(response);
+  return absl::OkStatus();
 }
 
-void BatchCommands::Gather() {
-  MutexLock lock(mutex_);
-  if (control_ != nullptr) control_->Gather();
+void BatchStream::Start(ItemPtr item, const absl::Status& refusal) {
+  item->keeps_stream = shared_from_this();
+  entrance_->Start(Responder(std::move(item)), refusal);
 }
 
-void BatchCommands::Batch::Leave() {
-  if (left.fetch_sub(1) != 1) return;
-  stream->Shrink(0, bytes);
-  delete this;
+void BatchStream::MaybeAwaitTurn() {
+  if (backlog_.empty() || std::exchange(awaits_turn_, true)) return;
+  const size_t count = std::min(backlog_.size(), rpc::kRequestsOfTurn);
+  Control()->AwaitTurn(backlog_.front()->ticket.flow, count,
+                       [this, weak = weak_from_this(), count] {
+                         const std::shared_ptr<BatchStream> self = weak.lock();
+                         if (self == nullptr || backlog_.empty()) return;
+                         const env::Instant now = entrance_->parts().clock->Now();
+                         const env::WakeGate::Hold hold(&entrance_->parts().gates->requests);
+                         for (size_t i = 0; i < count; ++i) {
+                           EndStage(&backlog_.front()->ticket, Ticket::kTurn, now);
+                           Start(std::move(backlog_.front()), absl::OkStatus());
+                           backlog_.pop_front();
+                         }
+                         awaits_turn_ = false;
+                         // The stream may read again.
+                         Control()->Wake();
+                         MaybeAwaitTurn();
+                       });
 }
 
-void BatchCommands::Shrink(size_t requests, size_t bytes, size_t answer_bytes) {
-  outstanding_.fetch_sub(requests);
-  outstanding_bytes_.fetch_sub(bytes);
-  in_flight_->Leave(requests, bytes, answer_bytes);
-}
-
-void BatchCommands::Item::Finish(const absl::Status& status) {
-  permit.reset();
-  Batch* const owner = batch;
-  const std::shared_ptr<BatchCommands> stream = owner->stream;
+void BatchStream::Finish(ItemPtr item, const absl::Status& status) {
   if (!status.ok()) {
     // Such as another cluster's client: nothing on this stream will ever be right. The stream's
     // status is the answer, because clients misread an empty response.
-    stream->Close(status);
-    return owner->Leave();
+    if (const auto control = Control()) control->Close(status);
+    return;
   }
-  if (call.user != nullptr) stream->apis_.users->Screen(call);
-  if (ticket.is_audited) [[unlikely]]
-    stream->Audit(*this);
-  Answer answer{id, response.ByteSizeLong(), owner->came, std::move(response), std::move(ticket)};
-  stream->outstanding_bytes_.fetch_add(answer.bytes);
-  stream->answer_bytes_.fetch_add(answer.bytes);
-  stream->in_flight_->AddAnswer(answer.bytes);
-  // Before the answer wakes the stream, which may then read again.
-  owner->Leave();
-  stream->Push(std::move(answer));
-}
-
-void BatchCommands::Push(Answer answer) {
+  if (item->request != nullptr) entrance_->OnAnswered(*item);
+  item->answer_bytes = item->own_response->ByteSizeLong();
+  if (item->answer_bytes > 0) {
+    answer_bytes_ += item->answer_bytes;
+    in_flight_->AddAnswer(item->answer_bytes);
+  }
   std::shared_ptr<rpc::StreamControl> control;
   {
     MutexLock lock(mutex_);
-    const bool was_empty = answers_.empty();
-    answers_.push_back(std::move(answer));
-    if (was_empty) control = control_;
+    if (answers_.empty()) control = control_;
+    answers_.push_back(std::move(item));
   }
   if (control == nullptr) return;
-  apis_.gates->responses.Pass([control = std::move(control)] { control->Wake(); });
+  entrance_->parts().gates->responses.Pass([control = std::move(control)] { control->Wake(); });
 }
 
-void BatchCommands::Close(absl::Status status) {
-  if (const auto control = Control(); control != nullptr) control->Close(std::move(status));
+bool BatchStream::HasFullMessage() {
+  if (last_.requests < kEnoughAnswers) return false;
+  MutexLock lock(mutex_);
+  return answers_.size() >= kEnoughAnswers;
 }
 
-void BatchCommands::AttachFeedback(env::Instant now, BatchCommandsResponse* message) {
-  for (const BatchCommandsResponse::Response& response : message->responses()) {
-    if (!response.has_gethealthfeedback()) continue;
-    *message->mutable_health_feedback() = response.gethealthfeedback().health_feedback();
-  }
-  if (!message->has_health_feedback()) {
-    if (now < next_feedback_) return;
-    *message->mutable_health_feedback() = apis_.raw->NextHealthFeedback();
-  }
-  next_feedback_ = now + kFeedbackInterval;
-}
-
-bool BatchCommands::Fill(BatchCommandsResponse* message) {
+bool BatchStream::Fill(BatchCommandsResponse* message) {
   if (large_ != nullptr) HandleLarge();
   if (filled_ == filling_.size()) {
     filling_.clear();
@@ -277,62 +326,68 @@ bool BatchCommands::Fill(BatchCommandsResponse* message) {
     filling_.swap(answers_);
   }
   if (filling_.empty()) return false;
-  const env::Instant now = metrics_->Now();
-  size_t bytes = 0;
+  const env::Instant now = entrance_->parts().clock->Now();
   size_t count = 0;
-  while (filled_ < filling_.size() && count < kMaxAnswers && bytes < kMaxAnswerBytes) {
-    Answer& answer = filling_[filled_++];
-    bytes += answer.bytes;
-    const Account* const account = answer.ticket.account.get();
-    const bool is_success = metrics_->OnAnswer(answer.response, answer.came, now, [&] {
-      return account == nullptr ? "" : apis_.tenants->accounts().LabelOf(*account);
-    });
-    if (account != nullptr) apis_.tenants->End(answer.ticket, !is_success, answer.bytes, now);
-    message->add_request_ids(answer.id);
-    message->add_responses()->Swap(&answer.response);
-    ++count;
+  size_t request_bytes = 0;
+  size_t answer_bytes = 0;
+  for (; filled_ < filling_.size() && count < kMaxAnswers && answer_bytes < kMaxAnswerBytes;
+       ++count) {
+    const ItemPtr item = std::move(filling_[filled_++]);
+    request_bytes += item->request_bytes;
+    answer_bytes += item->answer_bytes;
+    AddAnswer(*item, now, message);
   }
   AttachFeedback(now, message);
-  answer_bytes_.fetch_sub(bytes);
-  Shrink(count, bytes, bytes);
+  Shrink(count, request_bytes, answer_bytes);
   return true;
 }
 
-void BatchCommands::Dispatch(BatchCommand command, const absl::Status& refusal, Item& item) {
-  using Request = BatchCommandsRequest::Request;
-  Request& request = item.request;
-  BatchCommandsResponse::Response& response = item.response;
-  switch (command) {
-#define FLOTILLA_RUN(COST, MESSAGE, FIELD, ...)                             \
-  case Request::k##MESSAGE:                                                 \
-    return Run(rpc::CommandCost::COST, refusal, *request.mutable_##FIELD(), \
-               response.mutable_##FIELD(), item, __VA_ARGS__);
-#define FLOTILLA_RAW(COST, NAME, ...) FLOTILLA_RUN(COST, __VA_ARGS__, apis_.raw, &KvApi::NAME)
-#define FLOTILLA_TXN(COST, NAME, ...) FLOTILLA_RUN(COST, __VA_ARGS__, apis_.txn, &TxnApi::NAME)
-    FLOTILLA_RAW_STREAM_COMMANDS(FLOTILLA_RAW)
-    FLOTILLA_TXN_STREAM_COMMANDS(FLOTILLA_TXN)
-#undef FLOTILLA_TXN
-#undef FLOTILLA_RAW
-#undef FLOTILLA_RUN
-    case Request::kCoprocessor:
-      return Run(rpc::CommandCost::kScan, refusal, *request.mutable_coprocessor(),
-                 response.mutable_coprocessor(), item, apis_.coprocessor,
-                 &CoprocessorApi::Coprocessor);
-    case Request::kEmpty:
-      response.mutable_empty()->set_test_id(request.empty().test_id());
-      return item.Finish(absl::OkStatus());
-    case Request::CMD_NOT_SET:
-      RefuseUndeclared(request, &response);
-      return item.Finish(absl::OkStatus());
-  }
+void BatchStream::AddAnswer(Item& item, env::Instant now, BatchCommandsResponse* message) {
+  using Response = BatchCommandsResponse::Response;
+  message->add_request_ids(item.id);
+  Response* const response = message->add_responses();
+  if (item.method == nullptr) [[unlikely]]
+    return response->Swap(static_cast<Response*>(item.own_response.get()));
+  // A command has the same metrics as the unary call, which the server counts.
+  const rpc::MethodMetrics& metrics = item.method->facts().metrics;
+  metrics.requests.Increment();
+  metrics.OnEnded(entrance_->End(item, absl::OkStatus(), item.answer_bytes, now),
+                  env::Seconds(now - item.charge.came));
+  if (const errorpb::Error* error = item.method->RegionErrorIn(*item.response))
+    commands_->region_errors.Count(*error);
+  Response::GetReflection()->SetAllocatedMessage(response, item.own_response.release(),
+                                                 item.answer);
 }
 
-rpc::StreamAcceptor BatchCommandsAcceptor(CommandApis apis, rpc::InFlight* in_flight,
-                                          std::shared_ptr<CommandMetrics> metrics) {
-  return
-      [apis, in_flight, metrics = std::move(metrics)](std::shared_ptr<rpc::StreamControl> control) {
-        return std::make_shared<BatchCommands>(apis, in_flight, metrics, std::move(control));
-      };
+void BatchStream::AttachFeedback(env::Instant now, BatchCommandsResponse* message) {
+  for (const BatchCommandsResponse::Response& response : message->responses()) {
+    if (!response.has_gethealthfeedback()) continue;
+    *message->mutable_health_feedback() = response.gethealthfeedback().health_feedback();
+  }
+  if (!message->has_health_feedback()) {
+    if (now < next_feedback_) return;
+    *message->mutable_health_feedback() = entrance_->parts().health();
+  }
+  next_feedback_ = now + kFeedbackInterval;
+}
+
+void BatchStream::Shrink(size_t requests, size_t bytes, size_t answer_bytes) {
+  outstanding_ -= requests;
+  request_bytes_ -= bytes;
+  answer_bytes_ -= answer_bytes;
+  in_flight_->Leave(requests, bytes + answer_bytes, answer_bytes);
+}
+
+void BatchStream::OnClosed(const absl::Status& /*status*/) {
+  large_ = nullptr;
+  backlog_.clear();
+  MutexLock lock(mutex_);
+  control_.reset();
+}
+
+std::shared_ptr<rpc::StreamControl> BatchStream::Control() {
+  MutexLock lock(mutex_);
+  return control_;
 }
 
 }  // namespace flotilla::store

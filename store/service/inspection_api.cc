@@ -8,7 +8,7 @@
 #include <variant>
 
 #include "absl/strings/str_cat.h"
-#include "common/rpc/store_commands.h"
+#include "store/request/method.h"
 
 namespace flotilla::store {
 namespace {
@@ -114,26 +114,22 @@ const char* NameOf(raft::ProgressState state) {
 
 InspectionApi::InspectionApi(const RegionIndex* index, multiraft::Host* host,
                              metrics::Registry* metrics, const env::Clock* clock,
-                             ApiVersion api_version)
+                             ApiVersion api_version, const Methods& methods)
     : index_(index),
       host_(host),
       clock_(clock),
       started_(clock->Now()),
       api_version_(api_version),
-      region_errors_(metrics, "store") {
-  for (const auto& [method, cost] : rpc::kStoreCommands) {
-    if (cost == rpc::CommandCost::kControl) continue;
-    const bool is_read = cost == rpc::CommandCost::kRead || cost == rpc::CommandCost::kScan;
-    (is_read ? reads_ : writes_).emplace_back(metrics, "store", std::string(method));
-  }
-  reads_.emplace_back(metrics, "store", "flotilla.dataset.v1.DataSets/Scan");
-  reads_.emplace_back(metrics, "store", "flotilla.group.v1.Groups/Get");
-  writes_.emplace_back(metrics, "store", "flotilla.group.v1.Groups/Write");
-}
+      reads_(methods.MetricsOf({WorkClass::kRead, WorkClass::kScan})),
+      writes_(methods.MetricsOf(
+          {WorkClass::kWrite, WorkClass::kLock, WorkClass::kErasure, WorkClass::kUrgent})),
+      region_errors_(metrics, "store") {}
 
 void InspectionApi::Bind(rpc::MethodBinder& binder) {
-  binder.Bind("flotilla.inspection.v1.Inspection/GetLoad", &InspectionApi::GetLoad, this);
-  binder.Bind("flotilla.inspection.v1.Inspection/GetReplica", &InspectionApi::GetReplica, this);
+  binder.Bind({"flotilla.inspection.v1.Inspection/GetLoad", auth::kAllRoles},
+              &InspectionApi::GetLoad, this);
+  binder.Bind({"flotilla.inspection.v1.Inspection/GetReplica", auth::kAllRoles},
+              &InspectionApi::GetReplica, this);
 }
 
 void InspectionApi::GetLoad(const inspection::v1::GetLoadRequest& request,

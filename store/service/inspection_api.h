@@ -23,6 +23,8 @@
 
 namespace flotilla::store {
 
+class Methods;
+
 const char* NameOf(raft::Role role);
 const char* NameOf(raft::ProgressState state);
 
@@ -32,7 +34,7 @@ class InspectionApi {
 
   // All must outlive the API. `metrics` is the registry of the store's RPC server.
   InspectionApi(const RegionIndex* index, multiraft::Host* host, metrics::Registry* metrics,
-                const env::Clock* clock, ApiVersion api_version);
+                const env::Clock* clock, ApiVersion api_version, const Methods& methods);
 
   void Bind(rpc::MethodBinder& binder);
 

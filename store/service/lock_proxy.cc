@@ -57,7 +57,7 @@ void LockProxy::OnStatus(const auth::Rights& rights, const kvrpcpb::CheckTxnStat
 }
 
 bool LockProxy::TakeOver(const auth::Rights& rights, const kvrpcpb::ResolveLockRequest& request,
-                         kvrpcpb::ResolveLockResponse* response, rpc::Done& done) const {
+                         kvrpcpb::ResolveLockResponse* response, Responder& done) const {
   std::set<txn::Timestamp> named = {request.start_version()};
   for (const kvrpcpb::TxnInfo& info : request.txn_infos()) named.insert(info.txn());
   return Watch(rights, request, std::move(named), response, done);
@@ -65,13 +65,13 @@ bool LockProxy::TakeOver(const auth::Rights& rights, const kvrpcpb::ResolveLockR
 
 bool LockProxy::TakeOver(const auth::Rights& rights,
                          const kvrpcpb::PessimisticRollbackRequest& request,
-                         kvrpcpb::PessimisticRollbackResponse* response, rpc::Done& done) const {
+                         kvrpcpb::PessimisticRollbackResponse* response, Responder& done) const {
   return Watch(rights, request, {request.start_version()}, response, done);
 }
 
 template <typename Request, typename Response>
 bool LockProxy::Watch(const auth::Rights& rights, const Request& request,
-                      std::set<txn::Timestamp> named, Response* response, rpc::Done& done) const {
+                      std::set<txn::Timestamp> named, Response* response, Responder& done) const {
   const kvrpcpb::Context& context = request.context();
   if (!request.keys().empty()) {
     if (HasAllKeys(rights.keys(auth::kWrite), request.keys())) return false;

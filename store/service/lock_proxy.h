@@ -42,14 +42,14 @@ class LockProxy {
   // These return false if the user may make the request itself. Otherwise they take `done`, and
   // tell the client to retry until the locks that it names and may read are gone.
   bool TakeOver(const auth::Rights& rights, const kvrpcpb::ResolveLockRequest& request,
-                kvrpcpb::ResolveLockResponse* response, rpc::Done& done) const;
+                kvrpcpb::ResolveLockResponse* response, Responder& done) const;
   bool TakeOver(const auth::Rights& rights, const kvrpcpb::PessimisticRollbackRequest& request,
-                kvrpcpb::PessimisticRollbackResponse* response, rpc::Done& done) const;
+                kvrpcpb::PessimisticRollbackResponse* response, Responder& done) const;
 
  private:
   template <typename Request, typename Response>
   bool Watch(const auth::Rights& rights, const Request& request, std::set<txn::Timestamp> named,
-             Response* response, rpc::Done& done) const;
+             Response* response, Responder& done) const;
   // Hands the lock to the resolver, which asks its primary.
   void Resolve(const kvrpcpb::LockInfo& lock) const;
   void ResolveIfExpired(const kvrpcpb::LockInfo& lock) const;

@@ -20,7 +20,8 @@ class LockWaitApi {
   explicit LockWaitApi(const TxnScheduler* scheduler) : scheduler_(scheduler) {}
 
   void Bind(rpc::MethodBinder& binder) {
-    binder.Bind("tikvpb.Tikv/GetLockWaitInfo", &LockWaitApi::GetLockWaitInfo, this);
+    binder.Bind({"tikvpb.Tikv/GetLockWaitInfo", auth::kClients}, &LockWaitApi::GetLockWaitInfo,
+                this);
   }
 
   // The response cannot say that it is partial, so it has all waiters of the store. Each of them is

@@ -73,7 +73,47 @@ std::unique_ptr<google::protobuf::Message> RefusalOfField(int number) {
       errors::kUnsupported.Text("command ", number, " of the batch stream is not supported"));
 }
 
+class FixedAnswer final : public rpc::UnaryHandler {
+ public:
+  explicit FixedAnswer(std::unique_ptr<Message> response, absl::Status status = absl::OkStatus())
+      : response_(std::move(response)), status_(std::move(status)) {}
+
+  std::unique_ptr<Message> NewRequest() const override {
+    return std::make_unique<tikvextra::Request>();
+  }
+  std::unique_ptr<Message> NewResponse() const override {
+    return std::unique_ptr<Message>(response_->New());
+  }
+  void Handle(Message&, Message* response, env::Duration, rpc::Admitted call) override {
+    response->CopyFrom(*response_);
+    std::move(call.done)(status_);
+  }
+
+ private:
+  const std::unique_ptr<Message> response_;
+  const absl::Status status_;
+};
+
 }  // namespace
+
+void BindUnsupported(rpc::MethodBinder& binder) {
+  for (const UnsupportedCommand& command : kUnsupported) {
+    binder.AddUnary({"tikvpb.Tikv/" + std::string(command.method), auth::kClients},
+                    std::make_unique<FixedAnswer>(command.Response()));
+  }
+  const absl::Status no_br = errors::kUnsupported.Status(
+      "BR does not work with Flotilla: use `flotilla backup` and `flotilla restore`, or Dumpling "
+      "and Lightning");
+  auto refusal = std::make_unique<tikvextra::BackupRefusal>();
+  refusal->mutable_error()->set_msg(std::string(no_br.message()));
+  binder.AddUnary({"backup.Backup/backup", auth::kAdmins},
+                  std::make_unique<FixedAnswer>(std::move(refusal)));
+  for (const std::string method : {"SetDownloadSpeedLimit", "Download", "Apply"}) {
+    binder.AddUnary(
+        {"import_sstpb.ImportSST/" + method, auth::kClients},
+        std::make_unique<FixedAnswer>(std::make_unique<tikvextra::Acknowledgement>(), no_br));
+  }
+}
 
 std::unique_ptr<google::protobuf::Message> UnsupportedCommand::Response() const {
   return make_response(errors::kUnsupported.Text(ToAbsl(method), ": ", ToAbsl(reason)));

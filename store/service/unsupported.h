@@ -12,6 +12,7 @@
 #include <string>
 #include <string_view>
 
+#include "common/rpc/method_binder.h"
 #include "tikv/tikvpb.pb.h"
 
 namespace flotilla::store {
@@ -28,6 +29,8 @@ struct UnsupportedCommand {
 };
 
 std::span<const UnsupportedCommand> UnsupportedCommands();
+// Binds their unary calls, and those of the backup tool BR.
+void BindUnsupported(rpc::MethodBinder& binder);
 
 // Answers a request whose `cmd` is unset because tikvpb.proto does not declare its command. That
 // includes commands that the protocol gets in the future.

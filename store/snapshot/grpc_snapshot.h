@@ -17,7 +17,7 @@
 
 namespace flotilla::store {
 
-inline constexpr std::string_view kSnapshotMethod = "flotilla.snapshot.v1.SnapshotTransport/Send";
+inline constexpr char kSnapshotMethod[] = "flotilla.snapshot.v1.SnapshotTransport/Send";
 
 // This store and its cluster; a cluster id of 0 is not checked by the receiver.
 struct SnapshotOrigin {
@@ -45,7 +45,7 @@ class GrpcSnapshotConnector final : public SnapshotConnector {
 };
 
 // The server's side: what SnapshotService::Accept makes of streams. Bind to kSnapshotMethod:
-//   server.AddStream(kSnapshotMethod, SnapshotAcceptor(self, accept));
+//   server.AddStream({kSnapshotMethod, auth::kStores}, SnapshotAcceptor(self, accept));
 // A snapshot for another store, or from another cluster, is refused with FailedPrecondition.
 using AcceptSnapshot =
     std::function<std::shared_ptr<IncomingSnapshot>(std::shared_ptr<IncomingSnapshotControl>)>;

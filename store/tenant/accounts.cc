@@ -30,11 +30,6 @@ std::shared_ptr<Tenant> Accounts::Pin(uint32_t keyspace) {
   return TenantOf(keyspace);
 }
 
-void Accounts::ForEachTenant(absl::FunctionRef<void(Tenant&)> visit) {
-  MutexLock lock(mutex_);
-  for (const auto& [id, tenant] : tenants_) visit(*tenant);
-}
-
 std::shared_ptr<Account> Accounts::Find(uint32_t keyspace, const std::string& user) {
   std::pair key(keyspace, user);
   MutexLock lock(mutex_);
@@ -92,11 +87,6 @@ std::string Accounts::TextOf(uint32_t keyspace) const {
   // In the audit log, PD puts the name in the place of this.
   if (name == names_.end()) return absl::StrCat("keyspace with id ", keyspace);
   return "keyspace " + name->second;
-}
-
-std::string Accounts::LabelOf(const Account& account) const {
-  return absl::StrCat(", in ", TextOf(account.tenant->id), account.user.empty() ? "" : ", for ",
-                      account.user);
 }
 
 bool Accounts::HasName(uint32_t keyspace) const {

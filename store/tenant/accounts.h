@@ -14,7 +14,6 @@
 #include <utility>
 #include <vector>
 
-#include "absl/functional/function_ref.h"
 #include "common/base/mutex.h"
 #include "common/base/usage.h"
 #include "common/env/clock.h"
@@ -26,25 +25,11 @@ namespace flotilla::store {
 struct Tenant {
   explicit Tenant(uint32_t keyspace) : id(keyspace) {}
 
-  int64_t InService() const {
-    return in_service[0].load(std::memory_order_relaxed) +
-           in_service[1].load(std::memory_order_relaxed);
-  }
-
   const uint32_t id;
   std::atomic<bool> has_rate{false};
   std::atomic<bool> is_audited{false};
   // The size of its quota while that is reached, and otherwise 0.
   std::atomic<uint64_t> spent_bytes{0};
-  // The places that its requests have in the window, by the parity of their generation.
-  std::array<std::atomic<int64_t>, 2> in_service{};
-  std::atomic<bool> awaits_share{false};
-  // The places that it has taken since SharedWindow::Weigh, which sets the rest.
-  std::atomic<int64_t> taken{0};
-  // Those before, of which the older count less.
-  double taken_lately = 0;
-  // Its window is so many times that of the keyspace that has got the most.
-  std::atomic<double> stretch{1};
 };
 
 struct Account {
@@ -75,17 +60,12 @@ class Accounts {
   std::shared_ptr<Account> Find(uint32_t keyspace, const std::string& user);
   // For a keyspace with a quota, which gets its own Tenant also beyond kMaxTenants.
   std::shared_ptr<Tenant> Pin(uint32_t keyspace);
-  // `visit` must not call this object.
-  void ForEachTenant(absl::FunctionRef<void(Tenant&)> visit);
-
   // Returns what was counted since the last call, in which the process has used `cpu`. Forgets the
   // accounts and tenants that are no longer referenced.
   std::vector<usage::v1::Use> Take(env::Duration cpu);
 
   // "keyspace orders", or with its id until PD has told the name.
   std::string TextOf(uint32_t keyspace) const;
-  // ", in keyspace orders, for shop".
-  std::string LabelOf(const Account& account) const;
   bool HasName(uint32_t keyspace) const;
   void SetName(uint32_t keyspace, const std::string& name);
 

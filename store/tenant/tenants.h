@@ -1,6 +1,5 @@
-// Decides when a client's request may enter the store, by its keyspace: a quota's rate delays it,
-// a spent size refuses it, and while several keyspaces use the store, each has a window
-// (shared_window.h). docs/internals/tenants.md has the reasons.
+// Applies the quotas of keyspaces to requests: a rate delays them, and a spent size refuses them.
+// It also counts them. docs/internals/tenants.md has the reasons.
 //
 // Thread-safe. Only a request that waits or has a rate takes a lock. Those that have waited
 // proceed on the stage's thread.
@@ -10,7 +9,6 @@
 #include <atomic>
 #include <chrono>
 #include <cstdint>
-#include <deque>
 #include <map>
 #include <memory>
 #include <optional>
@@ -18,16 +16,14 @@
 #include <utility>
 #include <vector>
 
-#include "common/base/tunable.h"
-#include "common/config/live_store_options.h"
+#include "common/env/fair_queue.h"
 #include "common/env/stage.h"
 #include "common/env/wake_gate.h"
 #include "common/metrics/registry.h"
 #include "common/rpc/done.h"
 #include "common/rpc/in_flight.h"
+#include "store/tenant/accounts.h"
 #include "store/tenant/audit_buffer.h"
-#include "store/tenant/shared_window.h"
-#include "store/tenant/ticket.h"
 
 namespace flotilla::store {
 
@@ -40,23 +36,39 @@ struct TenantLimits {
   bool is_audited = false;
 };
 
+// What a request asks of its keyspace.
+struct Demand {
+  // It counts for the quota's rate, and may wait for it.
+  bool needs_rate = false;
+  bool writes = false;
+  bool adds_data = false;
+  // Nothing holds it back.
+  bool ends_transaction = false;
+  // It is audited in every keyspace.
+  bool destroys = false;
+  bool reads_range = false;
+  bool is_background = false;
+};
+
+// One request on an account.
+struct Charge {
+  // Null: the request is not counted.
+  std::shared_ptr<Account> account;
+  Demand demand;
+  // Tenants sets these two when the request enters.
+  bool is_audited = false;
+  env::Instant entered;
+  env::Instant came;
+  size_t bytes = 0;
+};
+
 class Tenants final : public env::Stage {
  public:
-  // The windows apply for so long after two keyspaces have used the store. They cannot begin with
-  // the second one's request, which would find the first one's flood inside.
-  static constexpr env::Duration kSharedFor = std::chrono::minutes(5);
   static constexpr env::Duration kLongestWait = std::chrono::seconds(10);
 
-  struct Options {
-    // See SharedWindow. 0: there are no windows.
-    Tunable<env::Duration> shared_delay = config::LiveStoreOptions().shared_delay;
-    // Waiting requests take at most half of it.
-    rpc::InFlightLimits in_flight = {};
-  };
-
-  // Both must outlive it, and so must it all tickets.
-  Tenants(const Options& options, const env::Clock* clock, metrics::Registry* metrics);
-
+  // Waiting requests take at most half of `in_flight`. The pointers must outlive it.
+  Tenants(const rpc::InFlightLimits& in_flight, const env::Clock* clock,
+          metrics::Registry* metrics);
   // Set once, after Scheduler::Add. The gates are held while requests proceed.
   void Connect(env::Waker* waker, env::BatchGates* gates);
   // Those that wait, and all that would from now on, proceed with `outcome`.
@@ -65,18 +77,15 @@ class Tenants final : public env::Stage {
   Accounts& accounts() { return accounts_; }
   AuditBuffer& audit() { return audit_; }
   const env::Clock& clock() const { return *clock_; }
-  // 0 while only one keyspace uses the store.
-  int64_t window() const { return clock_->Now() < sharing_.until.load() ? window_.places() : 0; }
+  size_t CountWaiting();
 
   // False: call Wait.
-  bool TryEnter(Ticket& ticket);
+  bool TryEnter(Charge& charge);
   // Calls `proceed` once, perhaps at once: with OK when the request has entered, or else with
-  // QuotaExceeded or ServerIsBusy. The ticket must stay where it is. Its client waits `allowed`.
-  void Wait(Ticket& ticket, env::Duration allowed, rpc::Done proceed);
-  // Counts the request when its answer leaves, and gives up its place.
-  void End(Ticket& ticket, bool has_failed, size_t answer_bytes, env::Instant now);
-  // For Ticket::Leave.
-  void OnLeft(Tenant& tenant, uint64_t generation, int64_t places);
+  // QuotaExceeded or ServerIsBusy. The charge must stay where it is. Its client waits `allowed`.
+  void Wait(Charge& charge, env::Duration allowed, rpc::Done proceed);
+  // Counts the request when its answer leaves.
+  static void End(const Charge& charge, bool has_failed, size_t answer_bytes, env::Instant now);
 
   // Keyspaces that are not among them have no limits from now on.
   void SetLimits(const std::vector<TenantLimits>& limits);
@@ -85,18 +94,17 @@ class Tenants final : public env::Stage {
 
   std::string_view name() const override { return "tenants"; }
   bool RunOnce() override;
-  std::optional<env::Instant> next_deadline() const override;
+  std::optional<env::Instant> next_deadline() const override { return next_round_; }
 
  private:
   struct Waiting {
-    Ticket* ticket;
+    Charge* charge;
     env::Instant gives_up;
     rpc::Done proceed;
   };
+  // Each user of the keyspace is a flow, and so is its background work.
   struct Queue {
-    std::shared_ptr<Tenant> tenant;
-    std::deque<Waiting> for_rate;
-    std::deque<Waiting> for_share;
+    env::FairQueue<Waiting> waiting{/*credit=*/1};
     size_t bytes = 0;
   };
   // A token bucket, and the demand for it.
@@ -110,57 +118,34 @@ class Tenants final : public env::Stage {
     uint64_t arrivals = 0;
     bool has_waited = false;
   };
-  // Whether several keyspaces use the store, as the requests that need a place tell.
-  struct Sharing {
-    bool OnRequest(uint32_t keyspace, env::Instant now);
-
-    std::atomic<uint32_t> last_keyspace{0};
-    std::atomic<env::Instant> last_seen{env::Instant::min()};
-    std::atomic<env::Instant> until{env::Instant::min()};
-  };
   using Turns = std::vector<std::pair<rpc::Done, absl::Status>>;
 
-  bool IsAudited(const Ticket& ticket) const;
+  bool IsAudited(const Charge& charge) const;
   // Why the request cannot enter however long it waits.
-  absl::Status Check(const Ticket& ticket) const;
-  absl::Status Busy(const Ticket& ticket, bool for_rate) const;
-  void Enter(Ticket& ticket, env::Instant now, bool takes_place);
+  absl::Status Check(const Charge& charge) const;
+  absl::Status Busy(const Charge& charge) const;
+  void Enter(Charge& charge, env::Instant now) const;
   bool TakeToken(uint32_t keyspace, env::Instant now) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  size_t CostOf(const Ticket& ticket) const;
+  size_t CostOf(const Charge& charge) const;
   void Release(Queue& queue, Waiting& waiting, absl::Status outcome, Turns& turns)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  void Advance(Queue& queue, env::Instant now, Turns& turns) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  void Expire(Queue& queue, env::Instant now, Turns& turns) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  void AddMetrics(metrics::Samples& samples);
 
-  const Options options_;
+  const rpc::InFlightLimits in_flight_;
   const env::Clock* const clock_;
   env::Waker* waker_ = nullptr;
   env::BatchGates* gates_ = nullptr;
   Accounts accounts_;
   AuditBuffer audit_;
-  Sharing sharing_;
-  SharedWindow window_;
-  // A place counts for two generations, so that requests that are stuck let others pass.
-  std::atomic<uint64_t> generation_{0};
-  // The stage will run again without being woken.
-  std::atomic<bool> is_ticking_{false};
-  // The stage's own.
-  struct {
-    env::Instant round;
-    env::Instant expiry;
-    env::Instant generation;
-  } next_;
+  // These two are the stage's own.
+  std::optional<env::Instant> next_round_;
+  env::Instant next_expiry_;
   metrics::Counter& refused_;
   Mutex mutex_;
   std::map<uint32_t, Limited> limited_ ABSL_GUARDED_BY(mutex_);
   // None is empty.
   std::map<uint32_t, Queue> queues_ ABSL_GUARDED_BY(mutex_);
   size_t waiting_bytes_ ABSL_GUARDED_BY(mutex_) = 0;
-  // In this round of the window.
-  bool has_waiters_ ABSL_GUARDED_BY(mutex_) = false;
   std::optional<absl::Status> stopped_ ABSL_GUARDED_BY(mutex_);
-  const metrics::Source metrics_;
 };
 
 }  // namespace flotilla::store

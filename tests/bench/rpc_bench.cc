@@ -66,10 +66,10 @@ class Bench {
       : server_loop_("bench-server", &clock_),
         client_loop_("bench-client", &clock_),
         server_(Options(minimal_stack), &server_loop_, &registry_) {
-    server_.Bind("tikvpb.Tikv/RawGet", &EchoApi::RawGet, &api_);
-    server_.AddStream("tikvpb.Tikv/BatchCommands", [](std::shared_ptr<StreamControl>) {
-      return std::make_shared<EchoStream>();
-    });
+    server_.Bind({"tikvpb.Tikv/RawGet", auth::kClients}, &EchoApi::RawGet, &api_);
+    server_.AddStream(
+        {"tikvpb.Tikv/BatchCommands", auth::kClients},
+        [](std::shared_ptr<StreamControl>) { return std::make_shared<EchoStream>(); });
     server_loop_.Start();
     client_loop_.Start();
     CHECK(server_.Start().ok());

@@ -8,11 +8,13 @@
 #include "common/base/check.h"
 #include "common/rpc/store_commands.h"
 #include "flotilla/batch_frame.pb.h"
-#include "store/service/batch_commands.h"
+#include "store/coprocessor/coprocessor_api.h"
+#include "store/service/batch_stream.h"
 #include "tests/fuzz/fuzz_input.h"
 #include "tests/fuzz/fuzz_target.h"
 #include "tests/fuzz/seed_messages.h"
 #include "tests/store/kv/direct_txns.h"
+#include "tests/store/service/test_entrance.h"
 #include "tikv/tikvpb.pb.h"
 
 namespace flotilla::fuzz {
@@ -84,14 +86,12 @@ void CallBatch(DirectTxns& store, std::string_view wire, bool as_is) {
   const bool fits = frame.requests_size() == frame.request_ids_size();
   const int sent = fits ? frame.requests_size() : 1;
   metrics::Registry metrics;
-  rpc::InFlight in_flight({}, &metrics);
   const env::ManualClock clock;
-  env::BatchGates gates;
+  store::TestEntrance entrance(region.dependencies.codec, &region.replicator, &clock, {});
   const auto control = std::make_shared<NoStream>();
   store::CoprocessorApi coprocessor(region.dependencies, region.limits, &store.api, &metrics);
-  const auto stream = store::BatchCommandsAcceptor(
-      {region.api.get(), &store.api, &gates, &coprocessor}, &in_flight,
-      std::make_shared<store::CommandMetrics>(&clock, &metrics, env::Duration(0)))(control);
+  const auto stream = store::BatchStream::AcceptorFor(
+      &entrance.With(region.api.get(), &store.api, &coprocessor))(control);
   stream->OnIncoming(&frame);
   store.Drain();
   int answered = 0;

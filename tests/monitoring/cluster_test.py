@@ -214,7 +214,8 @@ class ClusterTest(unittest.TestCase):
             self.assertEqual(self.ask(address, path, b"info", "PUT")[0], 200)
 
     def test_slow_writes_are_logged_with_their_time_by_stage(self):
-        line = re.compile(r"slow: region \d+: a write took [\d.]+ s: [\d.]+ s until it was proposed, "
+        line = re.compile(r"slow: tikvpb.Tikv/\w+ of 127.0.0.1:\d+ took [\d.]+ s, in keyspace .+, for [\w-]+, region \d+: "
+                          r".*[\d.]+ s until it was proposed, "
                           r"[\d.]+ s until it was committed, [\d.]+ s until it was applied")
         await_that("a slow write is logged", lambda: any(line.search(store.log.read_text()) for store in self.cluster.stores))
 

@@ -318,6 +318,14 @@ void DrawFifteenthEdition(env::Random random, Profile profile, Plan& plan) {
   plan.faults.insert(plan.faults.end(), {{"grant", 4}, {"quota", 3}, {"neighbour", 1}});
 }
 
+// Only a few writes may be in progress, so that the others wait in the queue of writes.
+void DrawSixteenthEdition(env::Random random, Profile profile, Plan& plan) {
+  if (profile == Profile::kQuiet || !random.Chance(0.25)) return;
+  plan.store.core.writes.min_bytes = random.Between(256, 1500);
+  plan.store.core.writes.delay = milliseconds(random.Between(0, 5));
+  plan.faults.push_back({"neighbour", 2});
+}
+
 }  // namespace
 
 absl::StatusOr<Profile> ProfileOf(std::string_view name) {
@@ -355,6 +363,7 @@ Plan Plan::Draw(uint64_t seed, Profile profile, int edition) {
   }
   if (edition >= 14) DrawFourteenthEdition(env::Random(seed).Fork("plan 14"), plan);
   if (edition >= 15) DrawFifteenthEdition(env::Random(seed).Fork("plan 15"), profile, plan);
+  if (edition >= 16) DrawSixteenthEdition(env::Random(seed).Fork("plan 16"), profile, plan);
   return plan;
 }
 

@@ -20,9 +20,9 @@ inline absl::Status RunJob(RangeJob& job) {
 // Does the work at once.
 class DirectExecutor final : public ReadExecutor {
  public:
-  void Run(env::Instant deadline, std::unique_ptr<RangeJob> job, Work work) override {
+  void Run(ReadOrder order, std::unique_ptr<RangeJob> job, Work work) override {
     ++runs;
-    last_deadline = deadline;
+    last_deadline = order.deadline;
     absl::Status status = job == nullptr ? absl::OkStatus() : RunJob(*job);
     job.reset();
     std::move(work)(std::move(status));

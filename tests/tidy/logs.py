@@ -32,7 +32,7 @@ OWN_FORMS = {
     "pd/recovery/recovery_api.cc": "names of users",
     "store/import/import_api.cc": "a uuid",
     "store/kv/group_api.cc": "a keyspace's separator",
-    "store/service/audited_request.cc": "audit entries, which stores do not log",
+    "store/tenant/audited_request.cc": "audit entries, which stores do not log",
     "store/service/status_routes.cc": "pages",
     "store/tenant/accounts.cc": "names of users",
     "store/tidb/codec/pair_batch.cc": "a response to TiDB",

@@ -123,13 +123,15 @@ class GrpcStoreRpcTest : public ::testing::TestWithParam<Transport> {
  protected:
   // Of release 0.1.0: a store that does not tell its limits.
   void StartStore(bool is_old = false) {
-    server_.server().Bind("tikvpb.Tikv/RawGet", &StoreApi::RawGet, &api_);
-    server_.server().Bind("tikvpb.Tikv/RawPut", &StoreApi::RawPut, &api_);
+    server_.server().Bind({"tikvpb.Tikv/RawGet", auth::kClients}, &StoreApi::RawGet, &api_);
+    server_.server().Bind({"tikvpb.Tikv/RawPut", auth::kClients}, &StoreApi::RawPut, &api_);
     if (!is_old) {
-      server_.server().Bind("flotilla.dataset.v1.DataSets/GetLimits", &StoreApi::GetLimits, &api_);
+      server_.server().Bind({"flotilla.dataset.v1.DataSets/GetLimits", auth::kClients},
+                            &StoreApi::GetLimits, &api_);
     }
-    server_.server().Bind("tikvpb.Tikv/RawCompareAndSwap", &StoreApi::RawCompareAndSwap, &api_);
-    server_.server().AddStream("tikvpb.Tikv/BatchCommands",
+    server_.server().Bind({"tikvpb.Tikv/RawCompareAndSwap", auth::kClients},
+                          &StoreApi::RawCompareAndSwap, &api_);
+    server_.server().AddStream({"tikvpb.Tikv/BatchCommands", auth::kClients},
                                [this](std::shared_ptr<rpc::StreamControl> control) {
                                  return std::make_shared<BatchStream>(std::move(control), held_);
                                });

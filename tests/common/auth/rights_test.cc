@@ -73,8 +73,8 @@ class CallerTest : public ::testing::Test {
         principals { name: 'all' is_group: true grants { scope { prefix: 'b' } right: RIGHT_READ } }
         revoked { serial: 'BAD' } keyspace_names { key: 7 value: 'orders' })");
   }
-  absl::Status Call(const CallerPtr& caller, const std::string& method) const {
-    return caller->CheckCall(DescribeMethod(users_.policy, method));
+  static absl::Status Call(const CallerPtr& caller, const Callers& callers) {
+    return caller->CheckCall("a method", callers);
   }
 
   TestUsers users_;
@@ -91,10 +91,10 @@ TEST_F(CallerTest, AUserHasItsGrantsAndThoseOfItsGroups) {
             "PermissionDenied: user ada lacks the right read on the key \"k\" of keyspace orders");
   EXPECT_THAT(ada->CheckRange(kRead, "r\0\0\7"s, "r\0\0\10"s).ToString(),
               HasSubstr("all keys of keyspace orders"));
-  EXPECT_TRUE(Call(ada, "pdpb.PD/GetRegion").ok());
-  EXPECT_FALSE(Call(ada, "pdpb.PD/GetRegionOfTheFuture").ok());
-  EXPECT_FALSE(Call(ada, "etcdserverpb.Watch/Watch").ok());
-  EXPECT_FALSE(Call(users_.Named({"all"}), "pdpb.PD/GetRegion").ok()) << "a group is no user";
+  EXPECT_TRUE(Call(ada, kAllRoles | kUsers).ok());
+  EXPECT_FALSE(Call(ada, kAllRoles).ok());
+  EXPECT_FALSE(Call(ada, kAllRoles).ok());
+  EXPECT_FALSE(Call(users_.Named({"all"}), kAllRoles | kUsers).ok()) << "a group is no user";
 }
 
 TEST_F(CallerTest, TheModeDecidesWhatTheRoleClientIsWorth) {
@@ -104,8 +104,8 @@ TEST_F(CallerTest, TheModeDecidesWhatTheRoleClientIsWorth) {
   SetMode("LOG");
   const CallerPtr on_trial = users_.Named({"flotilla-client"});
   EXPECT_TRUE(on_trial->CheckKey(kWrite, "k").ok());
-  EXPECT_TRUE(Call(on_trial, "etcdserverpb.Watch/Watch").ok());
-  EXPECT_FALSE(Call(on_trial, "etcdserverpb.KV/Put").ok()) << "the role never allowed it";
+  EXPECT_TRUE(Call(on_trial, kAllRoles).ok());
+  EXPECT_FALSE(Call(on_trial, kAdmins).ok()) << "the role never allowed it";
   EXPECT_THAT(users_.metrics.ToText(),
               HasSubstr("flotilla_auth_refusals_total{outcome=\"logged\"} 2"));
   EXPECT_TRUE(users_.Named({"ada"})->is_limited()) << "a user stays limited in this mode";
@@ -117,14 +117,14 @@ TEST_F(CallerTest, TheModeDecidesWhatTheRoleClientIsWorth) {
 TEST_F(CallerTest, ARevokedCertificateLosesEveryRole) {
   SetMode("LOG");
   for (const char* name : {"ada", "flotilla-client", "flotilla-admin", "flotilla-store"}) {
-    EXPECT_THAT(Call(users_.Named({name}, "BAD"), "pdpb.PD/GetMembers").ToString(),
+    EXPECT_THAT(Call(users_.Named({name}, "BAD"), kAllRoles | kUsers).ToString(),
                 HasSubstr("was revoked"));
   }
 }
 
 TEST_F(CallerTest, WhatClientGoOpensUnaskedIsRefusedWithoutBlame) {
   SetMode("LOG");
-  const std::string method = "resource_manager.ResourceManager/AcquireTokenBuckets";
+  const Callers method{.roles = kAllRoles.roles, .hides_refusals = true};
   EXPECT_FALSE(Call(users_.Named({"ada"}), method).ok());
   EXPECT_TRUE(Call(users_.Named({"flotilla-client"}), method).ok());
   EXPECT_TRUE(users_.directory.TakeRefusals().empty());

@@ -92,13 +92,15 @@ class FakeMember::Deaf final : public Handler {
 FakeMember::FakeMember(FakeCluster* cluster, int index, rpc::ServerOptions options)
     : cluster_(cluster), index_(index), server_(std::move(options)) {
   rpc::Server& server = server_.server();
-  server.Bind("pdpb.PD/GetMembers", &FakeMember::GetMembers, this);
-  server.Bind("pdpb.PD/IsBootstrapped", &FakeMember::IsBootstrapped, this);
-  server.Bind("pdpb.PD/Bootstrap", &FakeMember::Bootstrap, this);
-  server.Bind("pdpb.PD/AllocID", &FakeMember::AllocID, this);
-  server.Bind("pdpb.PD/GetRegion", &FakeMember::GetRegion, this);
-  server.Bind("pdpb.PD/GetStore", &FakeMember::GetStore, this);
-  server.Bind("pdpb.PD/ScanRegions", &FakeMember::ScanRegions, this);
+  server.Bind({"pdpb.PD/GetMembers", auth::kAllRoles | auth::kUsers}, &FakeMember::GetMembers,
+              this);
+  server.Bind({"pdpb.PD/IsBootstrapped", auth::kAllRoles}, &FakeMember::IsBootstrapped, this);
+  server.Bind({"pdpb.PD/Bootstrap", auth::kStores}, &FakeMember::Bootstrap, this);
+  server.Bind({"pdpb.PD/AllocID", auth::kStores | auth::kAdmins}, &FakeMember::AllocID, this);
+  server.Bind({"pdpb.PD/GetRegion", auth::kAllRoles | auth::kUsers}, &FakeMember::GetRegion, this);
+  server.Bind({"pdpb.PD/GetStore", auth::kAllRoles | auth::kUsers}, &FakeMember::GetStore, this);
+  server.Bind({"pdpb.PD/ScanRegions", auth::kAllRoles | auth::kUsers}, &FakeMember::ScanRegions,
+              this);
   AddStreams();
   server_.Start();
   cluster_->addresses.Update([&](auto& addresses) {
@@ -115,7 +117,7 @@ void FakeMember::AddStreams() {
 template <typename Handler>
 void FakeMember::AddStream(const std::string& method) {
   server_.server().AddStream(
-      method,
+      {method, auth::kAllRoles},
       [this](std::shared_ptr<rpc::StreamControl> control) -> std::shared_ptr<rpc::StreamHandler> {
         return NewHandler<Handler>(std::move(control));
       });

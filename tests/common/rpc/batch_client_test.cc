@@ -99,12 +99,13 @@ class BatchClientTest : public ::testing::Test {
  protected:
   void StartServer(ServerOptions options = {}) {
     server_ = std::make_unique<TestServer>(options);
-    server_->server().AddStream(
-        "tikvpb.Tikv/BatchCommands", [this](std::shared_ptr<StreamControl> control) {
-          auto stream = std::make_shared<EchoStream>(std::move(control), counts_);
-          stream_.Set(stream);
-          return stream;
-        });
+    server_->server().AddStream({"tikvpb.Tikv/BatchCommands", auth::kClients},
+                                [this](std::shared_ptr<StreamControl> control) {
+                                  auto stream =
+                                      std::make_shared<EchoStream>(std::move(control), counts_);
+                                  stream_.Set(stream);
+                                  return stream;
+                                });
     server_->Start();
   }
 

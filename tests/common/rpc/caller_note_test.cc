@@ -66,7 +66,7 @@ TEST(CallerNoteTest, AServerNotesTheDeadlineOfTheCallAndNotWhatTheCallerWrote) {
   ASSERT_NE(pdextra::SetExternalTimestampRequest::descriptor(), nullptr);
   TimeReader reader;
   TestServer server;
-  server.server().Bind("pdpb.PD/StoreGlobalConfig", &TimeReader::Store, &reader);
+  server.server().Bind({"pdpb.PD/StoreGlobalConfig", auth::kAdmins}, &TimeReader::Store, &reader);
   server.Start();
   TestClient client;
   pdpb::StoreGlobalConfigRequest request;

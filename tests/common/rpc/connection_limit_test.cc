@@ -89,7 +89,7 @@ class ConnectionLimitTest : public ::testing::Test {
   void Start(const ServerOptions& options) {
     ASSERT_NE(tikvpb::BatchCommandsRequest::descriptor(), nullptr);
     server_ = std::make_unique<TestServer>(options);
-    server_->server().Bind("tikvpb.Tikv/RawGet", &HoldingApi::RawGet, &api_);
+    server_->server().Bind({"tikvpb.Tikv/RawGet", auth::kClients}, &HoldingApi::RawGet, &api_);
     server_->Start();
   }
 

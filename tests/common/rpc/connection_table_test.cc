@@ -9,7 +9,7 @@
 namespace flotilla::rpc {
 namespace {
 
-using Room = tcp::ConnectionTable::Room;
+using ConnectionRoom = tcp::ConnectionTable::Room;
 
 FileDescriptor NewSocket() { return FileDescriptor(socket(AF_INET, SOCK_STREAM, 0)); }
 
@@ -18,14 +18,14 @@ TEST(ConnectionTableTest, LimitsOfAllAndOfOneAddress) {
   const FileDescriptor one = NewSocket();
   const FileDescriptor two = NewSocket();
   const FileDescriptor three = NewSocket();
-  EXPECT_EQ(table.RoomFor("a"), Room::kYes);
+  EXPECT_EQ(table.RoomFor("a"), ConnectionRoom::kYes);
   table.Add(one.get(), "a");
-  EXPECT_EQ(table.RoomFor("a"), Room::kYes);
+  EXPECT_EQ(table.RoomFor("a"), ConnectionRoom::kYes);
   table.Add(two.get(), "a");
-  EXPECT_EQ(table.RoomFor("a"), Room::kAddressFull);
-  EXPECT_EQ(table.RoomFor("b"), Room::kYes);
+  EXPECT_EQ(table.RoomFor("a"), ConnectionRoom::kAddressFull);
+  EXPECT_EQ(table.RoomFor("b"), ConnectionRoom::kYes);
   table.Add(three.get(), "b");
-  EXPECT_EQ(table.RoomFor("b"), Room::kFull);
+  EXPECT_EQ(table.RoomFor("b"), ConnectionRoom::kFull);
   EXPECT_EQ(table.size(), 3u);
   EXPECT_EQ(table.CountOf("a"), 2u);
 }

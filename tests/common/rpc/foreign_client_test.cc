@@ -115,17 +115,31 @@ class PromptStream final
   tikvpb::BatchCommandsResponse answers_;
 };
 
+class LimitedPut final
+    : public ApiMethod<Api, kvrpcpb::RawPutRequest, kvrpcpb::RawPutResponse, Done> {
+ public:
+  LimitedPut(Api* api, const std::atomic<size_t>* room)
+      : ApiMethod(&Api::RawPut, api), room_(room) {}
+
+  absl::Status Admit(size_t bytes, env::Duration, Room&) const override {
+    return bytes <= *room_ ? absl::OkStatus() : errors::ServerIsBusy("no room", 100);
+  }
+  void Refuse(const absl::Status& error, Message* response) const override {
+    errors::ToRegionError(error,
+                          static_cast<kvrpcpb::RawPutResponse*>(response)->mutable_region_error());
+  }
+
+ private:
+  const std::atomic<size_t>* const room_;
+};
+
 class ForeignClientTest : public ::testing::Test {
  protected:
   void SetUp() override {
     ASSERT_NE(tikvpb::BatchCommandsRequest::descriptor(), nullptr);
-    server_.server().Bind(
-        "tikvpb.Tikv/RawPut", &Api::RawPut, &api_,
-        [this](size_t bytes, env::Duration) -> absl::StatusOr<std::unique_ptr<Permit>> {
-          if (bytes <= room_.load()) return nullptr;
-          return errors::ServerIsBusy("no room", 100);
-        });
-    server_.server().AddStream("tikvpb.Tikv/BatchCommands",
+    server_.server().AddUnary({"tikvpb.Tikv/RawPut", auth::kClients},
+                              std::make_unique<LimitedPut>(&api_, &room_));
+    server_.server().AddStream({"tikvpb.Tikv/BatchCommands", auth::kClients},
                                [this](std::shared_ptr<StreamControl> control) {
                                  auto stream = std::make_shared<HoldingStream>(std::move(control));
                                  holding_.Set(stream);
@@ -304,7 +318,7 @@ TEST_F(ForeignClientTest, MalformedMessageEndsItsStream) {
 TEST_F(ForeignClientTest, AFullMessageOfAnswersDoesNotWaitForBatchesThatHaveArrived) {
   const Box<bool> may_go;
   TestServer server;
-  server.server().AddStream("tikvpb.Tikv/BatchCommands",
+  server.server().AddStream({"tikvpb.Tikv/BatchCommands", auth::kClients},
                             [&](std::shared_ptr<StreamControl> control) {
                               holding_.Set(std::make_shared<HoldingStream>(std::move(control)));
                               return std::make_shared<PromptStream>(may_go);

@@ -33,14 +33,15 @@ class FurtherLoopsTest : public ::testing::Test {
 
   static ServerOptions Options() {
     ServerOptions options;
-    options.spread_methods = {"tikvpb.Tikv/RawGet"};
     options.max_parsing_bytes = 1 << 20;
     return options;
   }
   void SetUp() override {
     static_cast<void>(tikvpb::BatchCommandsRequest::descriptor());
-    server_.server().Bind("tikvpb.Tikv/RawGet", &ThreadNoter::Get, &api_);
-    server_.server().Bind("tikvpb.Tikv/RawBatchPut", &ThreadNoter::Put, &api_);
+    server_.server().Bind(
+        {.name = "tikvpb.Tikv/RawGet", .callers = auth::kClients, .is_thread_safe = true},
+        &ThreadNoter::Get, &api_);
+    server_.server().Bind({"tikvpb.Tikv/RawBatchPut", auth::kClients}, &ThreadNoter::Put, &api_);
     server_.Start();
   }
   template <typename Response, typename Request>

@@ -26,7 +26,7 @@ using ::testing::AnyOf;
 using ::testing::HasSubstr;
 using ::testing::StartsWith;
 
-class EchoApi {
+class SharedPortApi {
  public:
   void RawGet(const kvrpcpb::RawGetRequest& request, kvrpcpb::RawGetResponse* response, Done done) {
     response->set_value(request.key());
@@ -43,7 +43,7 @@ class PortSharingTest : public ::testing::Test {
     http_->Get("/page", [](const http::Request&) { return http::Response{200, "page"}; });
     ASSERT_TRUE(http_->Start().ok());
     server_ = std::make_unique<TestServer>(std::move(options));
-    server_->server().Bind("tikvpb.Tikv/RawGet", &EchoApi::RawGet, &api_);
+    server_->server().Bind({"tikvpb.Tikv/RawGet", auth::kClients}, &SharedPortApi::RawGet, &api_);
     server_->server().ShareWith(http_.get());
     server_->Start();
   }
@@ -67,7 +67,7 @@ class PortSharingTest : public ::testing::Test {
 
   const tls::Pki pki_{"port_sharing"};
   metrics::Registry registry_;
-  EchoApi api_;
+  SharedPortApi api_;
   std::unique_ptr<http::Server> http_;
   std::unique_ptr<TestServer> server_;
 };

@@ -76,8 +76,9 @@ class TlsTest : public ::testing::Test {
     guard_ = GuardOf(files);
     options.guard = guard_;
     server_ = std::make_unique<TestServer>(options);
-    server_->server().Bind("tikvpb.Tikv/RawGet", &GreetingApi::RawGet, &api_);
-    server_->server().AddStream("flotilla.raft.v1.RaftTransport/Exchange", receiver_.acceptor());
+    server_->server().Bind({"tikvpb.Tikv/RawGet", auth::kClients}, &GreetingApi::RawGet, &api_);
+    server_->server().AddStream({"flotilla.raft.v1.RaftTransport/Exchange", auth::kStores},
+                                receiver_.acceptor());
     server_->Start();
   }
   void StartServer() { StartServer(pki_.Issue("flotilla-store")); }

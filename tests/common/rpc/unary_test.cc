@@ -70,8 +70,8 @@ class UnaryTest : public ::testing::Test {
     // Links the .proto that declares the service.
     ASSERT_NE(tikvpb::BatchCommandsRequest::descriptor(), nullptr);
     server_ = std::make_unique<TestServer>(options);
-    server_->server().Bind("tikvpb.Tikv/RawGet", &EchoApi::RawGet, &api_);
-    server_->server().Bind("tikvpb.Tikv/RawPut", &EchoApi::RawPut, &api_);
+    server_->server().Bind({"tikvpb.Tikv/RawGet", auth::kClients}, &EchoApi::RawGet, &api_);
+    server_->server().Bind({"tikvpb.Tikv/RawPut", auth::kClients}, &EchoApi::RawPut, &api_);
     server_->Start();
     channel_ = client_.pool().Get(server_->address());
   }

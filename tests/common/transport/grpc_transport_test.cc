@@ -73,7 +73,8 @@ class GrpcTransportTest : public ::testing::Test {
           received.Update([&](auto& all) { all.push_back(std::move(envelope)); });
         },
         &server_->registry());
-    server_->server().AddStream("flotilla.raft.v1.RaftTransport/Exchange", receiver_->acceptor());
+    server_->server().AddStream({"flotilla.raft.v1.RaftTransport/Exchange", auth::kStores},
+                                receiver_->acceptor());
     server_->Start();
     address_.Set(server_->address());
   }
@@ -156,7 +157,7 @@ TEST_F(GrpcTransportTest, HeartbeatsAndVotesDoNotWaitBehindAppends) {
       &server_->registry());
   Box<std::vector<std::string>> peers;
   server_->server().AddStream(
-      "flotilla.raft.v1.RaftTransport/Exchange",
+      {"flotilla.raft.v1.RaftTransport/Exchange", auth::kStores},
       [peers, working = receiver_->acceptor()](
           std::shared_ptr<StreamControl> control) -> std::shared_ptr<StreamHandler> {
         peers.Update([&](auto& all) { all.push_back(control->peer()); });
@@ -308,7 +309,7 @@ TEST_F(GrpcTransportTest, AStreamThatStandsStillIsBrokenWithItsConnection) {
       },
       &server_->registry());
   server_->server().AddStream(
-      "flotilla.raft.v1.RaftTransport/Exchange",
+      {"flotilla.raft.v1.RaftTransport/Exchange", auth::kStores},
       [peers, working = receiver_->acceptor()](
           std::shared_ptr<StreamControl> control) -> std::shared_ptr<StreamHandler> {
         peers.Update([&](auto& all) { all.push_back(control->peer()); });
@@ -339,11 +340,12 @@ TEST_F(GrpcTransportTest, AServerThatGoesDownHearsOfOthersAsLongAsItOwesAnAnswer
   ASSERT_NE(tikvpb::BatchCommandsRequest::descriptor(), nullptr);
   server_ = std::make_unique<TestServer>();
   Owing api;
-  server_->server().Bind("tikvpb.Tikv/RawPut", &Owing::RawPut, &api);
+  server_->server().Bind({"tikvpb.Tikv/RawPut", auth::kClients}, &Owing::RawPut, &api);
   receiver_ = std::make_unique<RaftReceiver>(
       StoreId(2), ClusterId(7), [&api](const net::Envelope&) { api.Answer(); },
       &server_->registry());
-  server_->server().AddStream("flotilla.raft.v1.RaftTransport/Exchange", receiver_->acceptor());
+  server_->server().AddStream({"flotilla.raft.v1.RaftTransport/Exchange", auth::kStores},
+                              receiver_->acceptor());
   server_->Start();
   address_.Set(server_->address());
 

@@ -59,7 +59,7 @@ class RaftBatchTest : public ::testing::Test {
  protected:
   void Start(bool reads_packed) {
     end_.Update([&](FarEnd& end) { end.reads_packed = reads_packed; });
-    server_.server().AddStream("flotilla.raft.v1.RaftTransport/Exchange",
+    server_.server().AddStream({"flotilla.raft.v1.RaftTransport/Exchange", auth::kStores},
                                [far = end_](std::shared_ptr<StreamControl> stream) {
                                  far.Update([&](FarEnd& end) { end.stream = stream; });
                                  return std::make_shared<BatchRecorder>(far);

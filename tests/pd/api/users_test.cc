@@ -83,9 +83,7 @@ TEST_F(PdUsersTest, ADeletedUsersCertificateGainsNeitherARoleNorAnotherName) {
   EXPECT_EQ(users_.directory.state()->head().deleted_users_size(), 0) << "older members differ";
   RaiseVersion("0.5.0");
   const auto is_refused = [this](const std::string& other) {
-    return !users_.Named({"bob", other})
-                ->CheckCall(auth::DescribeMethod(users_.policy, "pdpb.PD/Tso"))
-                .ok();
+    return !users_.Named({"bob", other})->CheckCall("a method", auth::kUsers).ok();
   };
   for (const auto& [change, stays_out] : std::vector<std::pair<std::string, bool>>{
            {"name: 'bob' create {}", false},
@@ -233,8 +231,8 @@ TEST_F(PdUsersTest, AUsersLastCertificateIsReportedBeforeItExpires) {
 TEST_F(PdUsersTest, ARoleAddsToTheGrantsAndIsRestored) {
   EXPECT_THAT(Change("name: 'ada' role: ROLE_READ"), HasSubstr("0.5.0"));
   RaiseVersion("0.5.0");
-  const auto may_call = [this](const char* method) {
-    return users_.Named({"ada"})->CheckCall(auth::DescribeMethod(users_.policy, method)).ok();
+  const auto may_call = [this](const auth::Callers& callers) {
+    return users_.Named({"ada"})->CheckCall("a method", callers).ok();
   };
   for (const auto role : {auth::v1::ROLE_NONE, auth::v1::ROLE_READ, auth::v1::ROLE_WRITE}) {
     caller_ = nullptr;
@@ -245,16 +243,16 @@ TEST_F(PdUsersTest, ARoleAddsToTheGrantsAndIsRestored) {
     EXPECT_EQ(caller_->CheckRange(auth::kRead, "", "").ok(), role >= auth::v1::ROLE_READ);
     EXPECT_EQ(caller_->CheckKey(auth::kWrite, "k").ok(), role >= auth::v1::ROLE_WRITE);
     EXPECT_FALSE(caller_->CheckKey(auth::kOwner, "k").ok());
-    EXPECT_EQ(may_call("flotilla.steering.v1.Steering/GetStores"), role >= auth::v1::ROLE_READ);
-    EXPECT_FALSE(may_call("flotilla.steering.v1.Steering/SetOptions"));
+    EXPECT_EQ(may_call(auth::kAllRoles), role >= auth::v1::ROLE_READ);
+    EXPECT_FALSE(may_call(auth::kAdmins));
     EXPECT_THAT(Change("name: 'ada' role: ROLE_ADMIN"), HasSubstr("requires the role admin"));
   }
   Become("flotilla-admin");
   ASSERT_EQ(Change("name: 'ops' role: ROLE_ADMIN"), "");
-  EXPECT_FALSE(may_call("pdpb.PD/PutStore")) << "it is no server";
+  EXPECT_FALSE(may_call(auth::kStores)) << "it is no server";
   Become("ada");
   EXPECT_EQ(Change("name: 'ada' leave_group: 'ops'"), "");
-  EXPECT_FALSE(may_call("flotilla.steering.v1.Steering/GetStores"));
+  EXPECT_FALSE(may_call(auth::kAllRoles));
 }
 
 TEST_F(PdUsersTest, AnOwnerSeesTheGrantsOnItsKeysAndNothingElseOfOthers) {

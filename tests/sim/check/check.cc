@@ -173,6 +173,16 @@ class Resources final : public Check {
   uint64_t looks_ = 0;
 };
 
+class NoWaitWithRoom final : public Check {
+ public:
+  void Look(Cluster& cluster) override {
+    for (auto& node : cluster.stores()) {
+      if (!node->IsServing() || !node->core().entrance().parts().writes->WaitsInVain()) continue;
+      cluster.violations().Add(node->host() + ": a write waits although there is room for it");
+    }
+  }
+};
+
 class EqualReplicas final : public Check {
  public:
   void AtRest(Cluster& cluster) override { CheckReplicas(cluster); }
@@ -185,6 +195,7 @@ Checks MakeChecks() {
   checks.push_back(std::make_unique<OneLease>());
   checks.push_back(std::make_unique<PdKnowsMore>());
   checks.push_back(std::make_unique<Resources>());
+  checks.push_back(std::make_unique<NoWaitWithRoom>());
   checks.push_back(std::make_unique<EqualReplicas>());
   checks.push_back(std::make_unique<AppliedStates>());
   checks.push_back(std::make_unique<NoDifferences>());

@@ -62,17 +62,13 @@ bool ChangeQuota(Cluster& cluster, env::Random& random) {
   return true;
 }
 
-// From then on the stores give each keyspace a window.
+// From then on requests take turns in the stores.
 bool AddNeighbour(Cluster& cluster, env::Random&) {
   cluster.Note("another keyspace uses the stores");
   for (const auto& node : cluster.stores()) {
     if (!node->IsServing()) continue;
-    store::Tenants& tenants = node->core().tenants();
-    store::Ticket ticket;
-    ticket.account = tenants.accounts().Find(99, "neighbour");
-    ticket.demand.needs_share = true;
-    ticket.came = tenants.clock().Now();
-    CHECK(tenants.TryEnter(ticket));
+    const store::Entrance::Parts& store = node->core().entrance().parts();
+    store.sharing->OnRequest(99, store.clock->Now());
   }
   return true;
 }

@@ -73,7 +73,7 @@ void PdNode::Start(env::Random random) {
   if (options_.has_users) running_->service->AddStages(process.scheduler);
   running_->service->Bind(process.server);
   // Plans shorten times beyond the limits of the options, which PD could then not describe.
-  process.server.AddUnary("flotilla.steering.v1.Steering/GetOptions", nullptr);
+  process.server.AddUnary({"flotilla.steering.v1.Steering/GetOptions", auth::kAllRoles}, nullptr);
   StartFounding(random.Fork("founding"));
   place_.fabric->Serve(host(), &process.server);
   place_.network->SetHandler(raft_id(),

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/base/check.h"
+#include "common/rpc/in_flight.h"
 #include "tests/sim/rpc/sim_event_loop.h"
 #include "tests/sim/rpc/sim_server.h"
 #include "tests/sim/rpc/stream_end.h"
@@ -33,6 +34,7 @@ struct Fabric::ServerCall {
   std::unique_ptr<google::protobuf::Message> response;
   Answer answer;
   std::string method;
+  rpc::Room room;
   // When the server got it.
   std::optional<env::Instant> arrived;
 
@@ -47,6 +49,7 @@ struct Fabric::ServerCall {
     if (!answer) return;
     // A process that was killed answers nobody.
     if (!fabric->IsLive(server)) return;
+    room.Release();
     fabric->calls_.erase(id);
     if (fabric->call_tap_) fabric->call_tap_(server, client, method, &status, response.get());
     const size_t bytes = response == nullptr ? 0 : fabric->BytesOf(*response);
@@ -262,9 +265,15 @@ void Fabric::Call(const Endpoint& from, const std::string& address, const std::s
           return call->Finish(std::move(refusal));
         }
         call->response = handler->NewResponse();
-        handler->Handle(*call->request, call->response.get(), allowed,
-                        {[call](absl::Status status) { call->Finish(std::move(status)); }, nullptr,
-                         std::move(caller)});
+        const absl::Status admitted =
+            handler->Admit(call->request->ByteSizeLong(), allowed, call->room);
+        if (!admitted.ok()) {
+          handler->Refuse(admitted, call->response.get());
+          return call->Finish(absl::OkStatus());
+        }
+        handler->Handle(
+            *call->request, call->response.get(), allowed,
+            {[call](absl::Status status) { call->Finish(std::move(status)); }, std::move(caller)});
       },
       [call, lost] {
         if (call->answer) std::move(std::exchange(call->answer, nullptr))(lost, nullptr);

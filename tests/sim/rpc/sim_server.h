@@ -18,11 +18,13 @@ namespace flotilla::sim {
 
 class SimServer final : public rpc::MethodBinder {
  public:
-  void AddUnary(std::string_view method, std::unique_ptr<rpc::UnaryHandler> handler) override {
-    unary_[std::string(method)] = std::move(handler);
+  void AddUnary(const rpc::Method& method, std::unique_ptr<rpc::UnaryHandler> handler) override {
+    OnBound(method);
+    unary_[method.name] = std::move(handler);
   }
-  void AddStream(std::string_view method, rpc::StreamAcceptor acceptor) override {
-    streams_[std::string(method)] = std::move(acceptor);
+  void AddStream(const rpc::Method& method, rpc::StreamAcceptor acceptor) override {
+    OnBound(method);
+    streams_[method.name] = std::move(acceptor);
   }
 
   // Null: there is no such method.
@@ -56,7 +58,7 @@ class SimServer final : public rpc::MethodBinder {
   }
   absl::Status CheckCall(const auth::CallerPtr& caller, const std::string& method) const {
     if (caller == nullptr || !policy_.has_value()) return absl::OkStatus();
-    return caller->CheckCall(auth::DescribeMethod(*policy_, method));
+    return caller->CheckCall(method, CallersOf(method));
   }
 
  private:

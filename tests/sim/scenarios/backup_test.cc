@@ -24,7 +24,7 @@ class BackupTest : public TxnClusterTest {
   }
 
   template <typename Request, typename Response>
-  using Handler = void (store::BackupApi::*)(const Request&, Response*, rpc::Done);
+  using Handler = void (store::BackupApi::*)(const Request&, Response*, store::Responder);
 
   // `meanwhile` runs after the request has arrived.
   template <typename Request, typename Response>

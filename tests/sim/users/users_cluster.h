@@ -70,8 +70,7 @@ class UsersClusterTest : public TxnClusterTest {
     std::optional<absl::Status> outcome;
     server.FindUnary(method)->Handle(
         request, response, std::chrono::seconds(5),
-        {[&outcome](absl::Status status) { outcome = std::move(status); }, nullptr,
-         std::move(caller)});
+        {[&outcome](absl::Status status) { outcome = std::move(status); }, std::move(caller)});
     CHECK(RunUntil([&] { return outcome.has_value(); })) << method;
     return outcome.value_or(absl::OkStatus());
   }

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "common/rpc/method_metrics.h"
-#include "store/service/batch_commands.h"
+#include "store/request/method.h"
 #include "store/service/inspection_api.h"
 #include "tests/store/store_cluster.h"
 
@@ -33,7 +33,9 @@ class InspectionTest : public ::testing::Test {
   }
   InspectionApi ApiOf(int id) {
     SimStore& store = cluster_.store(id);
-    return {&store.index(), &store.host(), &store.metrics(), &clock_, ApiVersion::kV2};
+    Methods methods(&store.metrics());
+    store.api().AddMethods(methods);
+    return {&store.index(), &store.host(), &store.metrics(), &clock_, ApiVersion::kV2, methods};
   }
   absl::StatusOr<GetReplicaResponse> Replica(int store, uint64_t region = 1) {
     inspection::v1::GetReplicaRequest request;
@@ -95,7 +97,7 @@ TEST_F(InspectionTest, CountsRequestsByKindAndLatency) {
   InspectionApi api = ApiOf(1);
   metrics::Registry* const metrics = &cluster_.store(1).metrics();
   rpc::MethodMetrics(metrics, "store", "tikvpb.Tikv/RawGet").OnEnded(kSuccess, 1e-6);
-  rpc::MethodMetrics(metrics, "store", "tikvpb.Tikv/KvScan").OnEnded(kSuccess, 1e-6);
+  rpc::MethodMetrics(metrics, "store", "tikvpb.Tikv/RawScan").OnEnded(kSuccess, 1e-6);
   rpc::MethodMetrics(metrics, "store", "tikvpb.Tikv/RawPut").OnEnded(kSuccess, 1000);
   const GetLoadResponse load = Load(api);
   EXPECT_EQ(load.reads(0), 2u);
@@ -106,16 +108,15 @@ TEST_F(InspectionTest, CountsRequestsByKindAndLatency) {
 
 TEST_F(InspectionTest, RefusalsAndConflictsAreErrorsAndNotThroughput) {
   InspectionApi api = ApiOf(1);
-  CommandMetrics commands(&clock_, &cluster_.store(1).metrics(), env::Duration(0));
-  std::vector<CommandMetrics::Response> answers(5);
-  answers[0].mutable_rawput();
-  answers[1].mutable_rawput()->mutable_region_error()->mutable_not_leader();
-  answers[2].mutable_rawput()->set_error("refused");
-  answers[3].mutable_prewrite()->add_errors()->mutable_conflict();
-  answers[4].mutable_get()->mutable_error()->mutable_locked();
-  for (const auto& answer : answers) {
-    commands.OnAnswer(answer, clock_.Now(), clock_.Now(), [] { return std::string(); });
+  metrics::Registry* const metrics = &cluster_.store(1).metrics();
+  using enum rpc::MethodMetrics::Outcome;
+  for (const auto outcome : {kSuccess, kError, kKeyError, kKeyError}) {
+    rpc::MethodMetrics(metrics, "store", "tikvpb.Tikv/RawPut").OnEnded(outcome, 0);
   }
+  rpc::MethodMetrics(metrics, "store", "tikvpb.Tikv/RawGet").OnEnded(kKeyError, 0);
+  errorpb::Error error;
+  error.mutable_not_leader();
+  rpc::RegionErrorCounters(metrics, "store").Count(error);
   const GetLoadResponse load = Load(api);
   EXPECT_EQ(load.writes(0), 1u);
   EXPECT_EQ(load.reads(0), 0u);

@@ -12,7 +12,7 @@ namespace flotilla::store {
 namespace {
 
 template <typename Request, typename Response>
-struct Call {
+struct HeldCall {
   rpc::Done Done() {
     return [this](const absl::Status&) { is_answered = true; };
   }
@@ -33,7 +33,7 @@ class DiskReadTest : public ::testing::Test, private env::Scheduler {
   }
 
   template <typename Request, typename Response>
-  void Begin(Call<Request, Response>& call) {
+  void Begin(HeldCall<Request, Response>& call) {
     region_.FillContext(call.request.mutable_context());
   }
   void ReadDisk() {
@@ -59,13 +59,13 @@ class DiskReadTest : public ::testing::Test, private env::Scheduler {
 
 class RawDiskReadTest : public DiskReadTest {
  protected:
-  using Get = Call<kvrpcpb::RawGetRequest, kvrpcpb::RawGetResponse>;
+  using Get = HeldCall<kvrpcpb::RawGetRequest, kvrpcpb::RawGetResponse>;
 
   RawDiskReadTest() : DiskReadTest(ApiVersion::kV1) {}
   void TearDown() override { lane_.Stop(); }
 
   void Put(const std::string& key, const std::string& value) {
-    Call<kvrpcpb::RawPutRequest, kvrpcpb::RawPutResponse> put;
+    HeldCall<kvrpcpb::RawPutRequest, kvrpcpb::RawPutResponse> put;
     Begin(put);
     put.request.set_key(key);
     put.request.set_value(value);
@@ -104,7 +104,7 @@ TEST_F(RawDiskReadTest, AReadFailsIfItsReplicaLosesTheDataMeanwhile) {
 }
 
 TEST_F(RawDiskReadTest, ABatchThatMissesHalfWayHasEachPairOnce) {
-  Call<kvrpcpb::RawBatchGetRequest, kvrpcpb::RawBatchGetResponse> batch;
+  HeldCall<kvrpcpb::RawBatchGetRequest, kvrpcpb::RawBatchGetResponse> batch;
   Begin(batch);
   for (const std::string key : {"c", "d", "e"}) {
     Put(key, key);
@@ -119,7 +119,7 @@ TEST_F(RawDiskReadTest, ABatchThatMissesHalfWayHasEachPairOnce) {
 
 TEST_F(RawDiskReadTest, AShortScanThatMissesBeginsAnewOnTheExecutor) {
   for (const std::string key : {"c", "d", "e"}) Put(key, key);
-  Call<kvrpcpb::RawScanRequest, kvrpcpb::RawScanResponse> scan;
+  HeldCall<kvrpcpb::RawScanRequest, kvrpcpb::RawScanResponse> scan;
   Begin(scan);
   scan.request.set_start_key("c");
   scan.request.set_limit(10);
@@ -148,7 +148,7 @@ TEST_F(RawDiskReadTest, LargeValuesWaitForRoomAndSmallOnesDoNot) {
 
 class TxnDiskReadTest : public DiskReadTest {
  protected:
-  using Prewrite = Call<kvrpcpb::PrewriteRequest, kvrpcpb::PrewriteResponse>;
+  using Prewrite = HeldCall<kvrpcpb::PrewriteRequest, kvrpcpb::PrewriteResponse>;
 
   TxnDiskReadTest() : DiskReadTest(ApiVersion::kV1Transactional) {}
   void TearDown() override {
@@ -191,7 +191,7 @@ TEST_F(TxnDiskReadTest, AReaderWaitsForAOnePhaseCommitThatWaitsForTheDisk) {
   is_cold_ = true;
   const Prewrite& commit = Write("k", 10, /*one_phase=*/true);
   is_cold_ = false;
-  Call<kvrpcpb::GetRequest, kvrpcpb::GetResponse> get;
+  HeldCall<kvrpcpb::GetRequest, kvrpcpb::GetResponse> get;
   Begin(get);
   get.request.set_key("k");
   get.request.set_version(txns_.pd.Now() + 100);

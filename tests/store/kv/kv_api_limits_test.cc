@@ -97,7 +97,6 @@ class KvApiLimitsTest : public ::testing::TestWithParam<ApiVersion> {
   }
 
   DirectRegion region_{GetParam()};
-  errorpb::Error unparsed_;
 };
 
 INSTANTIATE_TEST_SUITE_P(ApiVersions, KvApiLimitsTest,
@@ -213,11 +212,7 @@ TEST_P(KvApiLimitsTest, AnEntryOfAnySizeIsRefusedByItsSize) {
     const auto error = Put(Key("a"), std::string(bytes, 'v')).region_error();
     EXPECT_GE(error.raft_entry_too_large().entry_size(), bytes);
     EXPECT_THAT(error.message(), HasSubstr(std::to_string(kMaxEntryBytes)));
-    EXPECT_TRUE(errors::ToRegionError(
-        region_.api->AdmitWrite(bytes, std::chrono::seconds(20)).status(), &unparsed_));
-    EXPECT_TRUE(unparsed_.has_raft_entry_too_large());
   }
-  EXPECT_TRUE(region_.api->AdmitWrite(kMaxEntryBytes, std::chrono::seconds(20)).ok());
 }
 
 TEST_P(KvApiLimitsTest, AKeyThatCannotExistHidesNoOther) {

@@ -5,9 +5,9 @@
 #include <utility>
 
 #include "common/rpc/batch_client.h"
-#include "store/service/kv_service.h"
 #include "tests/common/rpc/loopback.h"
 #include "tests/store/kv/direct_txns.h"
+#include "tests/store/service/test_entrance.h"
 
 namespace flotilla::store {
 namespace {
@@ -16,17 +16,10 @@ TEST(ReaderNameTest, AStreamNamesItsClientIfItReadsAnOldSnapshot) {
   const env::SystemClock clock;
   DirectRegion region(ApiVersion::kV2);
   DirectTxns txns(&region);
-  SnapshotReaders readers(&clock, &txns.safe_points);
-  TxnReader reader(region.dependencies, region.limits,
-                   {.safe_ts = {}, .prepare_at_leader = {}, .readers = &readers});
-  metrics::Registry metrics;
-  TxnApi api(region.dependencies, region.limits,
-             {&reader, &txns.scheduler, &txns.version, &txns.safe_points, &metrics, {}});
-  env::BatchGates gates;
-  rpc::InFlight in_flight{{.requests = 4096, .bytes = 1 << 20}, &metrics};
-  rpc::TestServer server{rpc::ServerOptions{.in_flight = &in_flight}};
-  BindKvService(server.server(), {region.api.get(), &api, &gates}, &in_flight,
-                std::make_shared<CommandMetrics>(&clock, &metrics, std::chrono::milliseconds(0)));
+  TestEntrance store(region.dependencies.codec, &region.replicator, &clock);
+  SnapshotReaders& readers = store.readers;
+  rpc::TestServer server{rpc::ServerOptions()};
+  store.With(region.api.get(), &txns.api).Bind(server.server());
   server.Start();
   readers.OnRead(100);
   readers.EndWindow();

@@ -14,9 +14,9 @@
 
 #include "common/rpc/channel.h"
 #include "common/rpc/event_loop.h"
-#include "store/service/kv_service.h"
 #include "tests/common/rpc/loopback.h"
 #include "tests/store/kv/direct_region.h"
+#include "tests/store/service/test_entrance.h"
 #include "tikv/tikv_extra.pb.h"
 
 namespace flotilla::store {
@@ -62,9 +62,7 @@ class BatchExchange final : public rpc::ClientStreamHandler {
 class UnsupportedTest : public ::testing::Test {
  protected:
   void SetUp() override {
-    BindKvService(
-        server_.server(), {.raw = region_.api.get(), .gates = &gates_}, &in_flight_,
-        std::make_shared<CommandMetrics>(&clock_, &metrics_, std::chrono::milliseconds(0)));
+    store_.With(region_.api.get()).Bind(server_.server());
     server_.Start();
     channel_ = client_.pool().Get(server_.address());
   }
@@ -91,10 +89,8 @@ class UnsupportedTest : public ::testing::Test {
 
   DirectRegion region_{ApiVersion::kV1};
   env::SystemClock clock_;
-  env::BatchGates gates_;
-  metrics::Registry metrics_;
-  rpc::InFlight in_flight_{{.requests = 4096, .bytes = 1 << 20}, &metrics_};
-  rpc::TestServer server_{rpc::ServerOptions{.in_flight = &in_flight_}};
+  TestEntrance store_{region_.dependencies.codec, &region_.replicator, &clock_};
+  rpc::TestServer server_{rpc::ServerOptions()};
   rpc::TestClient client_;
   std::shared_ptr<rpc::Channel> channel_;
 };
@@ -148,10 +144,10 @@ TEST_F(UnsupportedTest, ARequestThatEndsItsStreamGetsNoEmptyResponse) {
 }
 
 TEST_F(UnsupportedTest, UnsafeDestroyRangeIsNeverRefusedWithOnlyARegionError) {
-  in_flight_.Grow(4096, 0);
+  store_.in_flight.Grow(4096, 0);
   EXPECT_THAT(Ask<kvrpcpb::UnsafeDestroyRangeResponse>("UnsafeDestroyRange").error(),
               HasSubstr("InvalidRange"));
-  in_flight_.Leave(4096, 0);
+  store_.in_flight.Leave(4096, 0);
 }
 
 }  // namespace

@@ -55,10 +55,11 @@ class GrpcSnapshotTest : public ::testing::Test {
 
   void StartServer(uint64_t cluster_id) {
     server_.server().AddStream(
-        kSnapshotMethod, SnapshotAcceptor({StoreId(2), ClusterId(cluster_id)},
-                                          [this](std::shared_ptr<IncomingSnapshotControl> control) {
-                                            return receiver_->Accept(std::move(control));
-                                          }));
+        {kSnapshotMethod, auth::kStores},
+        SnapshotAcceptor({StoreId(2), ClusterId(cluster_id)},
+                         [this](std::shared_ptr<IncomingSnapshotControl> control) {
+                           return receiver_->Accept(std::move(control));
+                         }));
     server_.Start();
     address_.Set(server_.address());
   }

@@ -16,6 +16,8 @@ using std::chrono::seconds;
 
 class ClientLatencyTest : public ::testing::Test {
  protected:
+  ClientLatencyTest() { latency_.Watch({&reads_, &writes_}); }
+
   // 2 % of them are writes, so that the p99 latency is theirs.
   void Serve(int requests, double write_seconds) {
     for (int i = 0; i < requests; ++i) {
@@ -34,7 +36,7 @@ class ClientLatencyTest : public ::testing::Test {
   env::ManualClock clock_;
   metrics::Histogram reads_{metrics::LatencyBounds()};
   metrics::Histogram writes_{metrics::LatencyBounds()};
-  ClientLatency latency_{{&reads_, &writes_}, &clock_};
+  ClientLatency latency_{&clock_};
 };
 
 TEST_F(ClientLatencyTest, UsualIsWhatItWasBeforeTheSnapshots) {

@@ -18,9 +18,8 @@ using std::chrono::microseconds;
 using std::chrono::milliseconds;
 using std::chrono::seconds;
 
-constexpr Demand kPutDemand{
-    .needs_rate = true, .needs_share = true, .writes = true, .adds_data = true};
-constexpr Demand kDeleteDemand{.needs_share = true, .writes = true};
+constexpr Demand kPutDemand{.needs_rate = true, .writes = true, .adds_data = true};
+constexpr Demand kDeleteDemand{.writes = true};
 constexpr Demand kCommitDemand{.writes = true, .ends_transaction = true};
 
 class TenantsTest : public ::testing::Test, private env::Waker {
@@ -34,9 +33,7 @@ class TenantsTest : public ::testing::Test, private env::Waker {
     int concurrency;
     Demand demand = kPutDemand;
     env::Duration allowed = seconds(20);
-    bool is_stuck = false;
-    // It sends only in the first part of each 20 ms, like a client that shares its processor.
-    env::Duration sends_for = milliseconds(20);
+    std::string user = {};
     int in_flight = 0;
     std::vector<env::Duration> latencies = {};
     std::vector<absl::Status> refusals = {};
@@ -70,7 +67,6 @@ class TenantsTest : public ::testing::Test, private env::Waker {
         Finish(served_.front().second, absl::OkStatus());
       }
       for (Client& client : clients_) {
-        if (clock_.Now().time_since_epoch() % milliseconds(20) >= client.sends_for) continue;
         for (int i = client.in_flight; i < client.concurrency; ++i) Send(client);
       }
       const auto deadline = tenants_.next_deadline();
@@ -88,7 +84,7 @@ class TenantsTest : public ::testing::Test, private env::Waker {
  private:
   struct Request {
     Client* client;
-    Ticket ticket;
+    Charge charge;
   };
   using Handle = std::list<Request>::iterator;
 
@@ -96,26 +92,25 @@ class TenantsTest : public ::testing::Test, private env::Waker {
   void Send(Client& client) {
     ++client.in_flight;
     const auto request = requests_.insert(requests_.end(), {&client, {}});
-    Ticket& ticket = request->ticket;
-    ticket.account = tenants_.accounts().Find(client.keyspace, "");
-    ticket.demand = client.demand;
-    ticket.bytes = 100;
-    ticket.came = clock_.Now();
+    Charge& charge = request->charge;
+    charge.account = tenants_.accounts().Find(client.keyspace, client.user);
+    charge.demand = client.demand;
+    charge.bytes = 100;
+    charge.came = clock_.Now();
     const auto proceed = [this, request](const absl::Status& turn) {
       if (!turn.ok()) return Finish(request, turn);
-      if (request->client->is_stuck) return;
       free_at_ = std::max(free_at_, clock_.Now()) + kCost;
       served_.emplace_back(free_at_ + kWay, request);
     };
-    tenants_.TryEnter(ticket) ? proceed(absl::OkStatus())
-                              : tenants_.Wait(ticket, client.allowed, proceed);
+    tenants_.TryEnter(charge) ? proceed(absl::OkStatus())
+                              : tenants_.Wait(charge, client.allowed, proceed);
   }
   void Finish(Handle request, const absl::Status& status) {
     Client& client = *request->client;
     --client.in_flight;
-    status.ok() ? client.latencies.push_back(clock_.Now() - request->ticket.came)
+    status.ok() ? client.latencies.push_back(clock_.Now() - request->charge.came)
                 : client.refusals.push_back(status);
-    tenants_.End(request->ticket, !status.ok(), 10, clock_.Now());
+    Tenants::End(request->charge, !status.ok(), 10, clock_.Now());
     requests_.erase(request);
   }
 
@@ -132,49 +127,14 @@ TEST_F(TenantsTest, AKeyspaceAloneNeverWaits) {
   EXPECT_EQ(tenants_.accounts().Take(seconds(1)).at(0).delayed(), 0U);
 }
 
-TEST_F(TenantsTest, AFloodAtMostDoublesALightUsersLatencyAndGetsTheRest) {
-  Client& light = Add({1, 1});
-  Measure(seconds(1));
-  const env::Duration alone = light.P99();
-  Add({2, 4000});
-  EXPECT_GT(Measure(seconds(4)).at(1), 18'500);
-  EXPECT_LE(light.P99(), 2 * alone);
-}
-
-TEST_F(TenantsTest, TwoFloodsGetEqualPartsHoweverLargeTheyAre) {
-  Add({1, 200});
-  Add({2, 4000});
-  const std::vector<double> rates = Measure(seconds(3));
-  EXPECT_NEAR(rates[0] / (rates[0] + rates[1]), 0.5, 0.02);
-  EXPECT_GT(rates[0] + rates[1], 18'500);
-}
-
-TEST_F(TenantsTest, AFloodThatComesInBurstsGetsItsPart) {
-  Add({.keyspace = 1, .concurrency = 300, .sends_for = milliseconds(1)});
-  Add({2, 4000});
-  const std::vector<double> rates = Measure(seconds(4));
-  EXPECT_NEAR(rates[0] / (rates[0] + rates[1]), 0.5, 0.04);
-  EXPECT_GT(rates[0] + rates[1], 18'500);
-}
-
-TEST_F(TenantsTest, TheWindowWidensWhileTheOtherKeyspacesAreIdle) {
-  Client& light = Add({1, 1});
-  Add({2, 4000});
-  RunFor(seconds(2));
-  const int64_t narrow = tenants_.window();
-  light.concurrency = 0;
-  RunFor(seconds(5));
-  EXPECT_GT(tenants_.window(), 2 * narrow);
-  light.concurrency = 1;
-  RunFor(milliseconds(300));
-  EXPECT_LT(tenants_.window(), narrow * 5 / 4);
-}
-
-TEST_F(TenantsTest, StuckRequestsDoNotHoldTheirKeyspaceUp) {
-  Add({1, 1});
-  Add({.keyspace = 2, .concurrency = 500, .is_stuck = true});
-  Add({2, 1});
-  EXPECT_GT(Measure(seconds(3)).at(2), 200);
+TEST_F(TenantsTest, AnotherUserOrABackupDoesNotWaitBehindAThrottledFlood) {
+  tenants_.SetLimits({{.keyspace = 1, .requests_per_second = 200}});
+  Add({1, 1000});
+  Client& other = Add({.keyspace = 1, .concurrency = 1, .user = "admin"});
+  Client& backup = Add({1, 1, {.needs_rate = true, .is_background = true}});
+  Measure(seconds(2));
+  EXPECT_LT(other.P99(), milliseconds(50));
+  EXPECT_LT(backup.P99(), milliseconds(200));
 }
 
 TEST_F(TenantsTest, ARateDelaysAllButCommitsAndDeletions) {

@@ -1,4 +1,4 @@
-#include "store/service/audited_request.h"
+#include "store/tenant/audited_request.h"
 
 #include <utility>
 
@@ -6,7 +6,6 @@
 #include "absl/strings/str_cat.h"
 #include "common/base/bytes.h"
 #include "common/base/database_name.h"
-#include "common/errors/errors.h"
 
 namespace flotilla::store {
 namespace {
@@ -19,11 +18,6 @@ std::string_view WithoutKeyspace(std::string_view key, const KeyCodec& codec) {
 }
 
 }  // namespace
-
-bool MayHaveApplied(const errorpb::Error& error) {
-  return error.has_undetermined_result() ||
-         errors::Mentions(error.message(), errors::kDeadlineWords);
-}
 
 std::string_view DatabaseDroppedBy(const kvrpcpb::Mutation& mutation, const KeyCodec& codec) {
   if (mutation.op() != kvrpcpb::Del) return "";
@@ -71,56 +65,15 @@ void AuditedRequest::Write(std::string_view operation, std::string_view key) {
   change.set_after(TextOf(key));
 }
 
-void AuditedRequest::Destroy(const char* action, std::string_view name, std::string text) {
+void AuditedRequest::AddEvent(const char* action, std::string_view name, std::string text) {
   event_.set_action(action);
   audit::v1::Change& change = *event_.add_changes();
   change.set_name(std::string(name));
   change.set_after(std::move(text));
 }
 
-void AuditedRequest::Add(const kvrpcpb::RawBatchPutRequest& request) {
-  for (const kvrpcpb::KvPair& pair : request.pairs()) Write("put", pair.key());
-}
-
-void AuditedRequest::Add(const kvrpcpb::RawBatchDeleteRequest& request) {
-  for (const std::string& key : request.keys()) Write("delete", key);
-}
-
-void AuditedRequest::Add(const group::v1::WriteRequest& request) {
-  for (const auto& mutation : request.mutations()) {
-    Write(mutation.remove() ? "delete" : "put", mutation.key());
-  }
-}
-
-void AuditedRequest::Add(const kvrpcpb::PrewriteRequest& request) {
-  const std::string transaction = absl::StrCat(" in transaction ", request.start_version());
-  for (const kvrpcpb::Mutation& mutation : request.mutations()) {
-    if (mutation.op() == kvrpcpb::Put || mutation.op() == kvrpcpb::Insert) {
-      Write("put" + transaction, mutation.key());
-    } else if (mutation.op() == kvrpcpb::Del) {
-      Write("delete" + transaction, mutation.key());
-    }
-    const std::string_view database = DatabaseDroppedBy(mutation, *codec_);
-    if (!database.empty()) {
-      Destroy("drop from", "database",
-              absl::CHexEscape(ToAbsl(database.substr(0, kMaxAuditedKeyBytes))));
-    }
-  }
-}
-
-void AuditedRequest::Add(const kvrpcpb::BatchRollbackRequest& request) {
-  const std::string operation = absl::StrCat("rollback of transaction ", request.start_version());
-  for (const std::string& key : request.keys()) Write(operation, key);
-}
-
-void AuditedRequest::Add(const backup::v1::FenceRequest& request) {
-  using backup::v1::Fence;
-  const Fence& fence = request.wanted();
-  const std::string source = absl::CHexEscape(fence.backup_id().substr(0, kMaxAuditedKeyBytes));
-  if (fence.phase() == Fence::COPYING) Destroy("mirror into", "from cluster", source);
-  if (fence.phase() == Fence::CLEARING || fence.phase() == Fence::WRITING) {
-    Destroy("restore into", "from backup", source);
-  }
+void AuditedRequest::Destroy(const char* action, std::string_view name, std::string_view value) {
+  AddEvent(action, name, absl::CHexEscape(ToAbsl(value.substr(0, kMaxAuditedKeyBytes))));
 }
 
 }  // namespace flotilla::store

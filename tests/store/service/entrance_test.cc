@@ -1,6 +1,6 @@
 // The adapters over loopback: unary calls and the stream of BatchCommands, on a store without
 // regions.
-#include "store/service/kv_service.h"
+#include "store/service/entrance.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -20,12 +20,12 @@
 #include "common/rpc/event_loop.h"
 #include "common/rpc/stream.h"
 #include "flotilla/batch_frame.pb.h"
-#include "store/service/batch_commands.h"
 #include "tests/common/rpc/loopback.h"
 #include "tests/memory/memory_file_system.h"
 #include "tests/memory/memory_kv_engine.h"
 #include "tests/store/run_job.h"
 #include "tests/store/service/stream_clients.h"
+#include "tests/store/service/test_entrance.h"
 #include "tests/support/await.h"
 
 namespace flotilla::store {
@@ -63,14 +63,12 @@ class KvServiceTest : public ::testing::Test {
     on.clock = &clock_;
     on.reader = &reader_;
     on.replicator = &groups_;
-    on.admission = &admission_;
+    on.writes = &store_.writes;
     on.executor = &executor_;
     on.splitter = &splitter_;
     on.slow_score = [this] { return slow_score_(); };
     api_ = std::make_unique<KvApi>(on, KvLimits{});
-    BindKvService(
-        server_.server(), {.raw = api_.get(), .gates = &gates_}, &in_flight_,
-        std::make_shared<CommandMetrics>(&clock_, &metrics_, std::chrono::milliseconds(0)));
+    store_.With(api_.get()).Bind(server_.server());
     server_.Start();
     channel_ = client_.pool().Get(server_.address());
   }
@@ -115,23 +113,17 @@ class KvServiceTest : public ::testing::Test {
   env::MemoryFileSystem files_;
   engine::MemoryKvEngine engine_{&files_};
   env::SystemClock clock_;
-  metrics::Registry registry_;
   const KeyCodec codec_{ApiVersion::kV1};
   RegionIndex index_;
   NoGroups groups_;
-  env::BatchGates gates_;
-  WriteLimiter limiter_{
-      {.min_bytes = kMiB, .max_bytes = kMiB, .max_waiting_bytes = 100 * kMiB}, &clock_, &registry_};
-  WriteAdmission admission_{&limiter_, &clock_};
+  TestEntrance store_{&codec_, &groups_, &clock_};
   DirectExecutor executor_;
   NoSplits splitter_;
   std::function<double()> slow_score_ = [] { return 1; };
   LocalReader reader_{StoreId(1), &index_, &groups_, &clock_};
   std::unique_ptr<KvApi> api_;
-  metrics::Registry metrics_;
-  rpc::InFlight in_flight_{{.requests = 4096, .bytes = 1 << 20}, &metrics_};
-  rpc::TestServer server_{
-      rpc::ServerOptions{.max_receive_bytes = 2047 * kMiB, .in_flight = &in_flight_}};
+  rpc::InFlight& in_flight_ = store_.in_flight;
+  rpc::TestServer server_{rpc::ServerOptions{.max_receive_bytes = 2047 * kMiB}};
   rpc::TestClient client_;
   std::shared_ptr<rpc::Channel> channel_;
 };
@@ -221,7 +213,7 @@ TEST_F(KvServiceTest, WritesWithoutRoomAreRefusedUnparsed) {
   *writes[2].mutable_rawdelete()->mutable_context() = context;
   *writes[3].mutable_rawbatchdelete()->mutable_context() = context;
   *writes[4].mutable_rawdeleterange()->mutable_context() = context;
-  const auto all_room = admission_.AcquireUrgent(kMiB);
+  store_.limiter.EnterAnyway(kMiB);
   for (const BatchClient::Request& write : writes) {
     const auto answer = Ask(batch, write);
     ASSERT_TRUE(answer.ok()) << answer.status();
@@ -240,21 +232,28 @@ TEST_F(KvServiceTest, WritesWithoutRoomAreRefusedUnparsed) {
   EXPECT_TRUE(AwaitNothingInFlight());
 }
 
-TEST_F(KvServiceTest, AWriteThatFailsGivesItsPermitBack) {
-  BatchClient batch(&client_.loop(), channel_, {}, env::Random(1));
-  BatchClient::Request put;
-  put.mutable_rawput()->set_key("k");
-  *put.mutable_rawput()->mutable_context() = Get(1).context();
-  for (const bool is_full : {false, true}) {
-    auto all_room = is_full ? admission_.AcquireUrgent(kMiB) : nullptr;
-    EXPECT_TRUE(Ask(batch, put)->rawput().region_error().has_region_not_found());
-    EXPECT_TRUE(AskAlone<kvrpcpb::RawPutResponse>("RawPut", put.rawput())
-                    ->region_error()
-                    .has_region_not_found());
-    all_room.reset();
-    EXPECT_TRUE(Await(rpc::kTestDeadline,
-                      [this] { return limiter_.in_flight() + admission_.waiting_bytes() == 0; }));
+TEST_F(KvServiceTest, InASharedStoreALongMessageIsAnsweredInTurns) {
+  for (const uint32_t keyspace : {1U, 2U}) store_.sharing.OnRequest(keyspace, clock_.Now());
+  // A request for health feedback shows how many of its message are still unanswered.
+  const rpc::Box<size_t> least_in_flight;
+  slow_score_ = [this, least_in_flight, calls = size_t{0}]() mutable {
+    if (++calls == 4 * rpc::kRequestsOfTurn) least_in_flight.Set(in_flight_.requests());
+    return 1;
+  };
+  BatchClient::Request probe;
+  probe.mutable_gethealthfeedback();
+  batch::v1::BatchCommandsFrame frame;
+  for (size_t i = 1; i <= 4 * rpc::kRequestsOfTurn; ++i) {
+    // A field that this release does not know follows the command.
+    frame.add_requests(probe.SerializeAsString() + "\xf8\x7f\x01");
+    frame.add_request_ids(i);
   }
+  const auto stream = client_.loop().OpenStream(channel_, "tikvpb.Tikv/BatchCommands",
+                                                std::make_shared<FrameSender>(frame));
+  ASSERT_TRUE(least_in_flight.WaitUntil([](size_t count) { return count > 0; }));
+  EXPECT_LE(least_in_flight.Get(), 3 * rpc::kRequestsOfTurn);
+  EXPECT_TRUE(AwaitNothingInFlight());
+  stream->Close(absl::CancelledError("done"));
 }
 
 TEST_F(KvServiceTest, AnImpatientUnaryWriteIsRefusedInsteadOfQueued) {
@@ -267,11 +266,11 @@ TEST_F(KvServiceTest, AnImpatientUnaryWriteIsRefusedInsteadOfQueued) {
   put.set_key("k");
   *put.mutable_context() = Get(1).context();
   put.mutable_context()->set_max_execution_duration_ms(1000);
-  const auto all_room = admission_.AcquireUrgent(kMiB);
+  store_.limiter.EnterAnyway(2 * kMiB);
   const auto answer = AskAlone<kvrpcpb::RawPutResponse>("RawPut", put);
   ASSERT_TRUE(answer.ok()) << answer.status();
   EXPECT_TRUE(answer->region_error().has_server_is_busy()) << answer->DebugString();
-  EXPECT_EQ(admission_.waiting_bytes(), 0u);
+  EXPECT_EQ(store_.writes.waiting_bytes(), 0u);
 }
 
 TEST_F(KvServiceTest, ARequestThatCannotBeParsedEndsItsStream) {
@@ -292,7 +291,7 @@ TEST_F(KvServiceTest, RaftWorkersAreWokenAfterTheWritesOfAMessage) {
   const rpc::Box<std::vector<bool>> was_open;
   slow_score_ = [this, was_open] {
     const auto passed = std::make_shared<std::atomic<bool>>(false);
-    gates_.requests.Pass([passed] { *passed = true; });
+    store_.gates.requests.Pass([passed] { *passed = true; });
     was_open.Update([&](std::vector<bool>& all) { all.push_back(*passed); });
     return 1;
   };
@@ -319,7 +318,7 @@ TEST_F(KvServiceTest, ARefusedWriteTakesNoRoomWhileTheRestOfItsMessageIsInFlight
     bytes.Update([&](std::vector<uint64_t>& all) { all.push_back(in_flight_.bytes()); });
     return 1;
   };
-  const auto all_room = admission_.AcquireUrgent(kMiB);
+  store_.limiter.EnterAnyway(kMiB);
   BatchClient::Request put, probe;
   put.mutable_rawput()->mutable_context()->set_max_execution_duration_ms(1000);
   put.mutable_rawput()->set_value(std::string(500 * kKiB, 'v'));
@@ -387,7 +386,7 @@ TEST_F(KvServiceTest, CommandsOfABatchAreCountedAsCallsAre) {
   *request.mutable_rawget() = Get(1);
   ASSERT_TRUE(Ask(batch, request).ok());
   ASSERT_TRUE(Ask(batch, request).ok());
-  const std::string text = metrics_.ToText();
+  const std::string text = store_.metrics.ToText();
   for (const std::string name : {"requests_total", "errors_total", "duration_seconds_count"}) {
     EXPECT_THAT(text, HasSubstr("flotilla_rpc_" + name +
                                 "{method=\"tikvpb.Tikv/RawGet\",server=\"store\"} 2"));

@@ -2,18 +2,22 @@
 // further ones would only wait.
 //
 // When even the shortest write of an interval took longer than the delay that is wanted, then all
-// of them were queued: the limit shrinks by a quarter. When none was queued, and writes were
-// refused, it grows by an eighth. So under any load the writes that are admitted take about the
-// wanted delay, whatever a write costs and wherever it waits; the others are refused at once, which
-// costs little. The limit never falls below what one sync of the log should cover: a slow disk is
+// of them were queued: the limit shrinks by a quarter. When none was queued, and writes had
+// to wait, it grows by an eighth. So under any load the writes that are admitted take about the
+// wanted delay, whatever a write costs and wherever it waits.
+// The limit never falls below what one sync of the log should cover: a slow disk is
 // slow with few writes, too.
+//
+// Inside the limit no write can pass another. So in a shared store the limit also shrinks while
+// writes wait mostly for threads, because more of them would then add latency and no throughput.
+// The time of syncs and of the network never has that effect.
 //
 // A write with less time left than the fastest recent write took is refused as well: it would miss
 // its deadline, and delay the others.
 //
 // Thread-safe.
-#ifndef FLOTILLA_STORE_REQUEST_WRITE_LIMITER_H_
-#define FLOTILLA_STORE_REQUEST_WRITE_LIMITER_H_
+#ifndef FLOTILLA_STORE_ADMISSION_WRITE_LIMITER_H_
+#define FLOTILLA_STORE_ADMISSION_WRITE_LIMITER_H_
 
 #include <atomic>
 #include <chrono>
@@ -35,8 +39,11 @@ struct WriteLimits {
   // Between these the limit moves.
   uint64_t min_bytes = 1 * kMiB;
   uint64_t max_bytes = 64 * kMiB;
-  // Writes beyond the limit that may wait for their turn (write_admission.h).
+  // Writes beyond the limit that may wait for their turn (write_queue.h).
   uint64_t max_waiting_bytes = 100 * kMiB;
+  // In a shared store, the waiting writes of one flow leave room for the requests of others.
+  uint64_t max_waiting_bytes_of_flow = 75 * kMiB;
+  size_t max_waiting_of_flow = 37'500;
 };
 
 class WriteLimiter {
@@ -61,7 +68,12 @@ class WriteLimiter {
   absl::Status Refuse();
   // `entered`: when, of a write that was applied; what was refused is no latency sample.
   void Leave(uint64_t bytes) { in_flight_.fetch_sub(bytes); }
-  void LeaveApplied(uint64_t bytes, env::Instant entered);
+  void LeaveApplied(uint64_t bytes, env::Instant entered, env::Instant now);
+  // A write has waited for threads by so much longer, or shorter, than a shared store allows.
+  void OnSharedWrite(env::Duration excess) {
+    excess_nanos_.fetch_add(excess.count(), std::memory_order_relaxed);
+  }
+  bool HasRoomFor(uint64_t bytes) const { return Fits(in_flight_.load(), bytes); }
 
   const WriteLimits& limits() const { return limits_; }
   uint64_t in_flight() const { return in_flight_.load(std::memory_order_relaxed); }
@@ -87,6 +99,7 @@ class WriteLimiter {
   std::atomic<uint64_t> limit_;
   // These describe the current interval.
   std::atomic<env::Duration> shortest_{env::Duration::max()};
+  std::atomic<int64_t> excess_nanos_{0};
   std::atomic<bool> was_full_{false};
   std::atomic<env::Instant> interval_end_;
   // What the fastest write of the last interval took, and for how long that value is valid.
@@ -97,4 +110,4 @@ class WriteLimiter {
 
 }  // namespace flotilla::store
 
-#endif  // FLOTILLA_STORE_REQUEST_WRITE_LIMITER_H_
+#endif  // FLOTILLA_STORE_ADMISSION_WRITE_LIMITER_H_

@@ -1,6 +1,6 @@
 // What becomes of writes that the store cannot take at once: who waits, who is refused, and how
 // long it takes, under virtual time.
-#include "store/request/write_admission.h"
+#include "store/admission/write_queue.h"
 
 #include <gtest/gtest.h>
 
@@ -44,7 +44,8 @@ class SlowGroups final : public multiraft::Replicator {
   void ServeOne() {
     multiraft::Proposal proposal = std::move(under_way_.front().proposal);
     under_way_.pop_front();
-    std::move(proposal.callback)(multiraft::Applied{});
+    std::move(proposal.callback)(
+        multiraft::Applied{{}, {}, clock_->Now() - for_commit, clock_->Now()});
   }
   size_t under_way() const { return under_way_.size(); }
   // What is under way fails, and all that comes.
@@ -59,6 +60,7 @@ class SlowGroups final : public multiraft::Replicator {
     }
   }
 
+  env::Duration for_commit{};
   bool closed = false;
   RegionId stuck{0};
 
@@ -76,7 +78,7 @@ class SlowGroups final : public multiraft::Replicator {
   std::vector<multiraft::Proposal> never_done_;
 };
 
-class WriteAdmissionTest : public ::testing::Test {
+class WriteQueueTest : public ::testing::Test {
  protected:
   struct Outcome {
     int applied = 0;
@@ -88,42 +90,40 @@ class WriteAdmissionTest : public ::testing::Test {
   // A write whose client waits for `patience`; `name` goes into the order of the applied ones.
   void Put(size_t bytes, env::Duration patience = seconds(20), int name = 0,
            RegionId region = RegionId(1)) {
-    auto acquired = admission_.Acquire(bytes, patience);
-    if (!acquired.ok()) {
-      errorpb::Error error;
-      EXPECT_TRUE(errors::ToRegionError(acquired.status(), &error) && error.has_server_is_busy());
-      ++outcome_.busy;
-      return;
-    }
-    rpc::Permit* const permit = acquired->get();
     multiraft::Proposal proposal;
     proposal.command = std::string(bytes, 'c');
-    proposal.callback = [this, name, permit = *std::move(acquired)](
-                            const absl::StatusOr<multiraft::Applied>& applied) mutable {
-      ++(applied.ok() ? outcome_.applied : outcome_.failed);
-      if (applied.ok()) {
-        outcome_.order.push_back(name);
-        permit->OnExecuted();
-      }
-      permit.reset();
+    proposal.deadline = clock_.Now() + patience;
+    proposal.callback = [this, name](const absl::StatusOr<multiraft::Applied>& applied) {
+      errorpb::Error error;
+      const bool is_busy =
+          errors::ToRegionError(applied.status(), &error) && error.has_server_is_busy();
+      ++(applied.ok() ? outcome_.applied : is_busy ? outcome_.busy : outcome_.failed);
+      if (applied.ok()) outcome_.order.push_back(name);
     };
-    if (permit->is_due()) return groups_.Propose(region, std::move(proposal));
-    permit->AwaitTurn([this, region, proposal = std::move(proposal)]() mutable {
-      groups_.Propose(region, std::move(proposal));
-    });
+    queue_.Propose(region, std::move(proposal), &ticket_, is_urgent_);
   }
-  // Permits are given back while the admission is there.
+  // The following writes are of this keyspace.
+  void Use(uint32_t keyspace) {
+    sharing_.OnRequest(keyspace, clock_.Now());
+    ticket_.flow = {keyspace};
+  }
+
+  // The writes end while the queue is there.
   void TearDown() override { groups_.Close(); }
 
   env::ManualClock clock_;
   metrics::Registry metrics_;
   WriteLimiter limiter_{{.max_waiting_bytes = 100 * kMiB}, &clock_, &metrics_};
   SlowGroups groups_{&clock_, 50e6, milliseconds(5)};
-  WriteAdmission admission_{&limiter_, &clock_};
+  Sharing sharing_{milliseconds(2)};
+  env::BatchGates gates_;
+  WriteQueue queue_{&limiter_, &sharing_, &groups_, &gates_, &clock_};
+  Ticket ticket_;
+  bool is_urgent_ = false;
   Outcome outcome_;
 };
 
-TEST_F(WriteAdmissionTest, LargePutsAmongSmallOnesAreServedInTime) {
+TEST_F(WriteQueueTest, LargePutsAmongSmallOnesAreServedInTime) {
   env::Duration longest{0};
   for (int large = 1; large <= 45; ++large) {
     const env::Instant begun = clock_.Now();
@@ -141,11 +141,11 @@ TEST_F(WriteAdmissionTest, LargePutsAmongSmallOnesAreServedInTime) {
   EXPECT_EQ(outcome_.busy, 0);
 }
 
-TEST_F(WriteAdmissionTest, WhatWaitsKeepsItsOrderAndIsBoundedInBytes) {
+TEST_F(WriteQueueTest, WhatWaitsKeepsItsOrderAndIsBoundedInBytes) {
   for (int i = 0; i < 40; ++i) Put(4 * kMiB, seconds(20), i);
   // The rest of 160 MiB does not fit.
   EXPECT_GT(outcome_.busy, 5);
-  EXPECT_LE(admission_.waiting_bytes(), 100 * kMiB);
+  EXPECT_LE(queue_.waiting_bytes(), 100 * kMiB);
   const int taken = 40 - outcome_.busy;
   Put(1, seconds(20), 40);
   for (int i = 0; i < 10'000 && outcome_.applied < taken + 1; ++i) {
@@ -155,11 +155,11 @@ TEST_F(WriteAdmissionTest, WhatWaitsKeepsItsOrderAndIsBoundedInBytes) {
   ASSERT_EQ(outcome_.applied, taken + 1);
   EXPECT_TRUE(std::is_sorted(outcome_.order.begin(), outcome_.order.end()));
   EXPECT_EQ(outcome_.order.back(), 40) << "a small write does not overtake";
-  EXPECT_EQ(admission_.waiting_bytes(), 0u);
+  EXPECT_EQ(queue_.waiting_bytes(), 0u);
   EXPECT_EQ(limiter_.in_flight(), 0u);
 }
 
-TEST_F(WriteAdmissionTest, ABurstOfSmallWritesWaits) {
+TEST_F(WriteQueueTest, ABurstOfSmallWritesWaits) {
   // As one batch put of 80 MiB comes from client-go.
   for (int i = 0; i < 5000; ++i) Put(16 * 1024);
   for (int i = 0; i < 10'000 && outcome_.applied < 5000; ++i) {
@@ -170,99 +170,128 @@ TEST_F(WriteAdmissionTest, ABurstOfSmallWritesWaits) {
   EXPECT_EQ(outcome_.busy, 0);
 }
 
-TEST_F(WriteAdmissionTest, AnImpatientClientIsRefusedAtOnce) {
+TEST_F(WriteQueueTest, AnImpatientClientIsRefusedAtOnce) {
   Put(8 * kMiB);
-  EXPECT_FALSE(admission_.Acquire(100, seconds(1)).ok());
-  EXPECT_TRUE(admission_.Acquire(100, seconds(20)).ok());
+  EXPECT_FALSE(queue_.Check(100, seconds(1), clock_.Now()).ok());
+  EXPECT_TRUE(queue_.Check(100, seconds(20), clock_.Now()).ok());
   Put(100, seconds(1));
   EXPECT_EQ(outcome_.busy, 1);
   Put(100, seconds(20));
   EXPECT_EQ(outcome_.busy, 1);
-  EXPECT_GT(admission_.waiting_bytes(), 0u);
-  EXPECT_FALSE(admission_.Acquire(100, seconds(1)).ok()) << "waiting writes go first";
+  EXPECT_GT(queue_.waiting_bytes(), 0u);
+  EXPECT_FALSE(queue_.Check(100, seconds(1), clock_.Now()).ok()) << "waiting writes go first";
 }
 
-TEST_F(WriteAdmissionTest, WhoseTurnWouldComeTooLateIsRefused) {
+TEST_F(WriteQueueTest, WhoseTurnWouldComeTooLateIsRefused) {
   const auto keep_full = [this](env::Duration time) {
     for (const env::Instant end = clock_.Now() + time; clock_.Now() < end;) {
-      while (admission_.waiting_bytes() < 80 * kMiB) Put(4 * kMiB);
+      while (queue_.waiting_bytes() < 80 * kMiB) Put(4 * kMiB);
       clock_.Advance(milliseconds(10));
       groups_.Serve();
     }
   };
   // 80 MiB take this store 1.7 s.
   keep_full(seconds(1));
-  EXPECT_TRUE(admission_.Acquire(100, seconds(2)).ok()) << "not known yet";
+  EXPECT_TRUE(queue_.Check(100, seconds(2), clock_.Now()).ok()) << "not known yet";
   keep_full(seconds(9));
-  EXPECT_FALSE(admission_.Acquire(100, seconds(2)).ok());
-  EXPECT_TRUE(admission_.Acquire(100, seconds(5)).ok());
+  EXPECT_FALSE(queue_.Check(100, seconds(2), clock_.Now()).ok());
+  EXPECT_TRUE(queue_.Check(100, seconds(5), clock_.Now()).ok());
   EXPECT_EQ(outcome_.busy, 0);
 }
 
-TEST_F(WriteAdmissionTest, AWriteThatIsStuckDoesNotStopTheOthers) {
+TEST_F(WriteQueueTest, AWriteThatIsStuckDoesNotStopTheOthers) {
   // A group without a quorum keeps what it was given until the deadline.
   groups_.stuck = RegionId(2);
   Put(8 * kMiB, seconds(60), 0, RegionId(2));
   for (int i = 0; i < 3000; ++i) {
     Put(1000);
+    if (i % 250 == 0) queue_.RunOnce();
     clock_.Advance(milliseconds(1));
     groups_.Serve();
   }
   EXPECT_EQ(outcome_.busy, 0);
   EXPECT_GT(outcome_.applied, 2900) << "they waited for a second";
-  EXPECT_EQ(admission_.waiting_bytes(), 0u);
+  EXPECT_EQ(queue_.waiting_bytes(), 0u);
 }
 
-TEST_F(WriteAdmissionTest, AWriteBehindAStuckOneNeedsNoOtherTraffic) {
+TEST_F(WriteQueueTest, AWriteBehindAStuckOneNeedsNoOtherTraffic) {
   struct Waker final : env::Waker {
     void Wake() override { is_woken = true; }
     bool is_woken = false;
   } waker;
-  admission_.SetWaker(&waker);
+  queue_.SetWaker(&waker);
   groups_.stuck = RegionId(2);
   Put(8 * kMiB, seconds(60), 0, RegionId(2));
   EXPECT_FALSE(waker.is_woken);
   Put(1000);
-  EXPECT_GT(admission_.waiting_bytes(), 0u);
+  EXPECT_GT(queue_.waiting_bytes(), 0u);
   for (const env::Instant end = clock_.Now() + seconds(2); clock_.Now() < end;) {
     // As a scheduler does.
-    const std::optional<env::Instant> deadline = admission_.next_deadline();
+    const std::optional<env::Instant> deadline = queue_.next_deadline();
     if (std::exchange(waker.is_woken, false) || (deadline && *deadline <= clock_.Now())) {
-      EXPECT_FALSE(admission_.RunOnce());
+      EXPECT_FALSE(queue_.RunOnce());
     }
     clock_.Advance(milliseconds(10));
     groups_.Serve();
   }
   EXPECT_EQ(outcome_.applied, 1);
-  EXPECT_EQ(admission_.waiting_bytes(), 0u);
-  admission_.RunOnce();
-  EXPECT_FALSE(admission_.next_deadline().has_value()) << "nothing waits";
+  EXPECT_EQ(queue_.waiting_bytes(), 0u);
+  queue_.RunOnce();
+  EXPECT_FALSE(queue_.next_deadline().has_value()) << "nothing waits";
 }
 
-TEST_F(WriteAdmissionTest, AnUrgentWriteIsDueWhateverWaits) {
+TEST_F(WriteQueueTest, AnUrgentWriteIsDueWhateverWaits) {
   while (outcome_.busy == 0) Put(4 * kMiB);
   const uint64_t before = limiter_.in_flight();
-  auto permit = admission_.AcquireUrgent(4 * kMiB);
-  EXPECT_TRUE(permit->is_due());
+  is_urgent_ = true;
+  Put(4 * kMiB);
   EXPECT_GT(limiter_.in_flight(), before + 4 * kMiB);
-  permit.reset();
-  EXPECT_EQ(limiter_.in_flight(), before);
 }
 
-TEST_F(WriteAdmissionTest, APermitThatIsGivenBackUnusedLetsTheNextWriteGo) {
-  auto permit = admission_.Acquire(8 * kMiB, seconds(20)).value();
-  Put(100);
-  EXPECT_EQ(groups_.under_way(), 0u);
-  permit.reset();
-  EXPECT_EQ(groups_.under_way(), 1u);
+TEST_F(WriteQueueTest, AFloodThatIsStuckLeavesRoomForAnotherKeyspace) {
+  Use(1);
+  Use(2);
+  groups_.stuck = RegionId(2);
+  while (outcome_.busy == 0) Put(kMiB, seconds(60), 0, RegionId(2));
+  Use(1);
+  Put(100, /*patience=*/seconds(1));
+  EXPECT_EQ(groups_.under_way(), 1u) << "a small write enters at once";
+  Put(4 * kMiB);
+  EXPECT_EQ(outcome_.busy, 1) << "and a large one may wait";
 }
 
-TEST_F(WriteAdmissionTest, WhenTheGroupsStopAllThatWaitIsAnswered) {
+TEST_F(WriteQueueTest, AWriteIsRefusedWhileItsClientStillWaits) {
+  groups_.stuck = RegionId(2);
+  Put(64 * kMiB, seconds(60), 0, RegionId(2));
+  Put(100, seconds(4));
+  clock_.Advance(seconds(3));
+  queue_.RunOnce();
+  EXPECT_EQ(outcome_.busy, 1);
+}
+
+TEST_F(WriteQueueTest, InASharedStoreOnlyWaitsForThreadsLowerTheLimit) {
+  const auto limit_after = [this](env::Duration for_commit) {
+    groups_.for_commit = for_commit;
+    for (int i = 0; i < 50; ++i) {
+      Put(100);
+      clock_.Advance(milliseconds(30));
+      groups_.Serve();
+    }
+    return limiter_.limit();
+  };
+  Use(1);
+  EXPECT_EQ(limit_after(milliseconds(1)), 4 * kMiB);
+  Use(2);
+  EXPECT_EQ(limit_after(milliseconds(29)), 4 * kMiB);
+  EXPECT_EQ(limit_after(milliseconds(1)), kMiB);
+}
+
+TEST_F(WriteQueueTest, WhenTheGroupsStopAllThatWaitIsAnswered) {
   for (int i = 0; i < 100'000; ++i) Put(100);
-  ASSERT_GT(admission_.waiting_bytes(), 0u);
+  ASSERT_GT(queue_.waiting_bytes(), 0u);
   groups_.Close();
   EXPECT_EQ(outcome_.failed, 100'000);
-  EXPECT_EQ(admission_.waiting_bytes(), 0u);
+  EXPECT_EQ(queue_.waiting_bytes(), 0u);
   EXPECT_EQ(limiter_.in_flight(), 0u);
 }
 

@@ -1,4 +1,4 @@
-#include "store/request/write_limiter.h"
+#include "store/admission/write_limiter.h"
 
 #include <algorithm>
 
@@ -39,10 +39,9 @@ WriteLimiter::WriteLimiter(const WriteLimits& limits, const env::Clock* clock,
 }
 
 bool WriteLimiter::TryEnter(uint64_t bytes) {
-  const uint64_t before = in_flight_.fetch_add(bytes);
-  if (Fits(before, bytes)) [[likely]]
-    return true;
-  Leave(bytes);
+  for (uint64_t before = in_flight_.load(); Fits(before, bytes);) {
+    if (in_flight_.compare_exchange_weak(before, before + bytes)) return true;
+  }
   was_full_.store(true, std::memory_order_relaxed);
   return false;
 }
@@ -72,9 +71,8 @@ absl::Status WriteLimiter::Refuse() {
   return busy_;
 }
 
-void WriteLimiter::LeaveApplied(uint64_t bytes, env::Instant entered) {
+void WriteLimiter::LeaveApplied(uint64_t bytes, env::Instant entered, env::Instant now) {
   Leave(bytes);
-  const env::Instant now = clock_->Now();
   const env::Duration took = now - entered;
   env::Duration shortest = shortest_.load(std::memory_order_relaxed);
   while (took < shortest && !shortest_.compare_exchange_weak(shortest, took)) {
@@ -93,7 +91,7 @@ void WriteLimiter::Adjust() {
   fastest_.store(shortest, std::memory_order_relaxed);
   fastest_until_.store(clock_->Now() + 2 * kInterval, std::memory_order_relaxed);
   uint64_t limit = this->limit();
-  if (all_stood) {
+  if (excess_nanos_.exchange(0) > 0 || all_stood) {
     limit = std::max(limits_.min_bytes, limit - limit / 4);
   } else if (was_full) {
     limit = std::min(limits_.max_bytes, limit + limit / 8);

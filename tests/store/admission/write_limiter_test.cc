@@ -1,5 +1,5 @@
 // The limit on writes under way, against stores that serve at a fixed rate, under virtual time.
-#include "store/request/write_limiter.h"
+#include "store/admission/write_limiter.h"
 
 #include <gtest/gtest.h>
 
@@ -59,7 +59,7 @@ class QueueingStore {
   void Serve() {
     while (!under_way_.empty() && under_way_.front().done <= clock_.Now()) {
       delays_.push_back(clock_.Now() - under_way_.front().entered);
-      limiter_.LeaveApplied(kWrite, under_way_.front().entered);
+      limiter_.LeaveApplied(kWrite, under_way_.front().entered, clock_.Now());
       under_way_.pop_front();
       ++served_;
     }
@@ -128,7 +128,7 @@ TEST(WriteLimiterTest, WhatCannotBeInTimeIsRefusedWhileThatIsKnown) {
     ASSERT_TRUE(limiter.TryEnter(kWrite));
     const env::Instant entered = clock.Now();
     clock.Advance(milliseconds(80));
-    limiter.LeaveApplied(kWrite, entered);
+    limiter.LeaveApplied(kWrite, entered, clock.Now());
   }
   EXPECT_FALSE(limiter.CheckInTime(milliseconds(79)).ok());
   EXPECT_TRUE(limiter.CheckInTime(milliseconds(80)).ok());
@@ -169,7 +169,7 @@ TEST(WriteLimiterTest, RefusedAndFailedWritesSayNothingAboutDelays) {
     ASSERT_TRUE(limiter.TryEnter(1));
     limiter.Leave(1);  // At once: another store leads.
     clock.Advance(milliseconds(300));
-    limiter.LeaveApplied(1, entered);
+    limiter.LeaveApplied(1, entered, clock.Now());
   }
   EXPECT_LT(limiter.limit(), before);
 }
