@@ -84,6 +84,7 @@ struct ClusterState {
   std::string version = "0.1.0";
   // It stays below what all servers run, because an option says so.
   bool is_version_held = false;
+  bool is_version_rising = false;
   // What holds garbage collection back for longer than usual.
   std::vector<std::string> gc_notes;
   std::vector<std::string> credential_notes;

@@ -195,6 +195,7 @@ absl::Status LoadReleases(client::Admin& admin, ClusterState& state) {
   }
   const bool may_rise = VersionOf(state) < NewestOf(ServersOf(state)).Line();
   state.is_version_held = may_rise && IsHeld(admin);
+  state.is_version_rising = may_rise && !state.is_version_held && DescribeUpgrade(state).empty();
   return absl::OkStatus();
 }
 

@@ -8,7 +8,7 @@
 #define FLOTILLA_STORE_FORMAT_CLUSTER_VERSION_H_
 
 #include <atomic>
-#include <utility>
+#include <cstdint>
 
 #include "common/base/release.h"
 #include "common/errors/errors.h"
@@ -33,21 +33,27 @@ class ClusterVersion {
                      absl::StrCat(status.message(), ", or wait until this store has reached PD"));
   }
   Release Get() const { return active_.load(std::memory_order_relaxed); }
-  // PD has reported this version twice, so it is neither the default of a store that has just
+  // PD has reported this version repeatedly, so it is neither the default of a store that has just
   // started nor that of a new cluster whose PD is about to raise it.
   bool IsConfirmed() const { return is_confirmed_.load(); }
+  // False: the version may be that of a cluster or a store that has just started.
+  bool IsKnown() const { return !IsFirst() || IsConfirmed(); }
   // With each report of PD. False: it was so high before. Never lowers it. Called by one thread.
   bool Raise(Release release) {
     const bool is_higher = release > Get();
     if (is_higher) active_.store(release, std::memory_order_relaxed);
-    is_confirmed_ = std::exchange(is_reported_, true) && !is_higher;
+    // A new cluster has the first version until all members of PD have recorded their release,
+    // which can take seconds.
+    is_confirmed_ = ++reports_ >= (IsFirst() ? 10U : 2U) && !is_higher;
     return is_higher;
   }
 
  private:
+  bool IsFirst() const { return Get() == ClusterVersion().Get(); }
+
   std::atomic<Release> active_{kRelease0_1};
   std::atomic<bool> is_confirmed_{false};
-  bool is_reported_ = false;
+  uint64_t reports_ = 0;
 };
 
 }  // namespace flotilla::store

@@ -128,6 +128,7 @@ void PdSync::Follow(const absl::StatusOr<registry::v1::SyncResponse>& answer) {
   catch_up_.OnReport(polled_at(), {lagging.data(), static_cast<size_t>(lagging.size())});
   has_answer_ = true;
   FollowVersion(answer->cluster_version());
+  if (!parts_.cluster_version->IsKnown()) PollWithin(kBusyInterval);
   pd_time_ = std::max(pd_time_, answer->gc().now());
   if (answer->has_deleted()) {
     LOG_INFO("store {}: refusing requests for deleted keyspaces, as of version {} of their list",

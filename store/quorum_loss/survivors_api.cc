@@ -155,8 +155,7 @@ void SurvivorsApi::Revive(const proto::ReviveRequest& request, proto::ReviveResp
 void SurvivorsApi::DateLoss(pdclient::Callback<uint64_t> done) const {
   const ClusterVersion& version = *parts_.cluster_version;
   if (version.Has(features::kLossRecords)) return parts_.pd->GetTimestamps(1, std::move(done));
-  if (version.Get() != ClusterVersion().Get() || version.IsConfirmed())
-    return std::move(done)(uint64_t{0});
+  if (version.IsKnown()) return std::move(done)(uint64_t{0});
   std::move(done)(absl::UnavailableError(
       "the store has yet to get the cluster version from PD; repeat the command in 10 s"));
 }

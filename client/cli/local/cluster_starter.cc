@@ -303,6 +303,7 @@ std::string ClusterStarter::WhatIsMissing() {
   const std::string shortage = toolkit::FindStoreShortage(*state);
   std::erase(problems, shortage);
   if (!problems.empty()) return problems.front();
+  if (is_new_ && state->is_version_rising) return "PD has yet to set the cluster's version";
   if (!shortage.empty()) notes_.push_back(shortage);
   return "";
 }

@@ -17,5 +17,14 @@ TEST(StoreClusterVersionTest, AFeatureIsRefusedForGoodOnlyAtAConfirmedVersion) {
   EXPECT_TRUE(version.Check(features::kFeeds).ok());
 }
 
+TEST(StoreClusterVersionTest, ClientsOfANewClusterRetryWhilePdRaisesItsVersion) {
+  ClusterVersion version;
+  for (int second = 0; second < 10; ++second) {
+    EXPECT_TRUE(absl::IsUnavailable(version.Check(features::kFeeds)));
+    version.Raise(kRelease0_1);
+  }
+  EXPECT_TRUE(errors::Is(version.Check(features::kFeeds), errors::kClusterVersionTooOld));
+}
+
 }  // namespace
 }  // namespace flotilla::store
