@@ -104,6 +104,7 @@ inline constexpr Feature kLossRecords{kRelease0_5, "feeds that notice recoveries
 inline constexpr Feature kStandbyRights{kRelease0_5, "standbys that follow users and quotas"};
 inline constexpr Feature kDeletedUsers{kRelease0_5, "the names of deleted users"};
 inline constexpr Feature kIssuerUrls{kRelease0_5, "issuers whose keys PD fetches"};
+inline constexpr Feature kUserBarriers{kRelease0_5, "GC barriers that hold back single keyspaces"};
 inline constexpr Feature kUserRoles{kRelease0_5, "users with a role"};
 
 }  // namespace features

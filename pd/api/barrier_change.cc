@@ -20,7 +20,7 @@ namespace {
 constexpr int64_t kAuditedBarrierSeconds = 3600;
 
 bool HasUserBarriers(const MetaReader& reader) {
-  return VersionOf(MustRead(reader.Cluster())).Has(features::kUserRoles);
+  return VersionOf(MustRead(reader.Cluster())).Has(features::kUserBarriers);
 }
 
 // The id of the barrier that the caller means by `name`.

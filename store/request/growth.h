@@ -20,8 +20,7 @@ inline bool PutsValues(const kvrpcpb::PrewriteRequest& request) {
 // Its client declares that it needs these values in order to free space, as for DROP TABLE. They
 // are refused only when the disk's reserve runs low.
 inline bool UsesReserve(const kvrpcpb::PrewriteRequest& request) {
-  const auto& fields = kvrpcpb::Context::GetReflection()->GetUnknownFields(request.context());
-  return !fields.empty() && fields.field(0).number() == 19 && PutsValues(request);
+  return request.context().disk_full_opt() != kvrpcpb::NotAllowedOnFull && PutsValues(request);
 }
 
 inline bool AddsData(const kvrpcpb::PrewriteRequest& request) {

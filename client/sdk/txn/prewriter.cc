@@ -48,9 +48,7 @@ class Prewriter final : public TxnFanout<&methods::kKvPrewrite> {
     request.clear_secondaries();
     for (size_t i = part.begin(); i < part.end(); ++i) AddMutation(*plan_.items[i], request);
     if (txn_.frees_space)
-      kvrpcpb::Context::GetReflection()
-          ->MutableUnknownFields(request.mutable_context())
-          ->AddVarint(19, 1);
+      request.mutable_context()->set_disk_full_opt(kvrpcpb::AllowedOnAlmostFull);
     request.set_primary_lock(txn_.primary);
     request.set_start_version(txn_.start_ts);
     request.set_lock_ttl(txn_.LockTtlMs(services().Now()));

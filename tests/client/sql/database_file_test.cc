@@ -297,7 +297,7 @@ TEST_F(DatabaseFileTest, OnlyCommitsThatFreeSpaceMayUseTheReserve) {
     world_.Do([&](TxnWorld& world) {
       context = world.Sent<kvrpcpb::PrewriteRequest>().back().context();
     });
-    return !kvrpcpb::Context::GetReflection()->GetUnknownFields(context).empty();
+    return context.disk_full_opt() == kvrpcpb::AllowedOnAlmostFull;
   };
   for (const std::string size : {"512", "4096", "16384"}) {
     SCOPED_TRACE(size);

@@ -91,9 +91,7 @@ class QuotasTest : public UsersClusterTest {
   // As TiDB's DROP TABLE writes its job.
   kvrpcpb::PrewriteResponse PutToFreeSpace() {
     kvrpcpb::PrewriteRequest request = Begin(right_).OnePhase({right_});
-    kvrpcpb::Context::GetReflection()
-        ->MutableUnknownFields(request.mutable_context())
-        ->AddVarint(19, 1);
+    request.mutable_context()->set_disk_full_opt(kvrpcpb::AllowedOnAlmostFull);
     return As("owner", request);
   }
 
