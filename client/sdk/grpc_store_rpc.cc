@@ -6,12 +6,12 @@
 #include <utility>
 #include <vector>
 
+#include "client/sdk/store_commands.h"
 #include "common/base/bytes.h"
 #include "common/errors/errors.h"
 #include "common/errors/region_error.h"
 #include "common/rpc/channel.h"
 #include "common/rpc/event_loop.h"
-#include "common/rpc/store_commands.h"
 #include "flotilla/data_set.pb.h"
 #include "grpc/health.pb.h"
 
@@ -76,7 +76,7 @@ class GrpcStoreConnector::Connection final : public StoreConnection {
     if (method.kind == Kind::kLimitedSize && request.ByteSizeLong() > kLargeBytes) {
       return CallIfItFits(method, request, response, deadline, std::move(done));
     }
-#define FLOTILLA_STREAM(COST, NAME, MESSAGE, FIELD)                                       \
+#define FLOTILLA_STREAM(NAME, MESSAGE, FIELD)                                             \
   if (uses_batch() && method.name == methods::k##NAME.name) {                             \
     return CallOnStream<&BatchRequest::mutable_##FIELD, &BatchResponse::mutable_##FIELD>( \
         static_cast<const kvrpcpb::MESSAGE##Request&>(request),                           \

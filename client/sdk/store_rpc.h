@@ -10,10 +10,10 @@
 #include <utility>
 
 #include "absl/status/status.h"
+#include "client/sdk/store_commands.h"
 #include "common/env/clock.h"
 #include "common/rpc/channel.h"
 #include "common/rpc/done.h"
-#include "common/rpc/store_commands.h"
 #include "tikv/kvrpcpb.pb.h"
 #include "tikv/kvrpcpb_txn.pb.h"
 
@@ -41,7 +41,7 @@ struct StoreMethod : UntypedStoreMethod {
 
 // The commands of the public protocol, such as kRawGet.
 namespace methods {
-#define FLOTILLA_DECLARE(COST, NAME, MESSAGE, ...)                                             \
+#define FLOTILLA_DECLARE(NAME, MESSAGE, ...)                                                   \
   inline constexpr StoreMethod<kvrpcpb::MESSAGE##Request, kvrpcpb::MESSAGE##Response> k##NAME( \
       "tikvpb.Tikv/" #NAME, UntypedStoreMethod::Kind::kLimitedSize);
 FLOTILLA_COMMANDS(FLOTILLA_DECLARE)

@@ -5,8 +5,8 @@
 #include <tuple>
 #include <vector>
 
+#include "client/sdk/store_commands.h"
 #include "common/base/check.h"
-#include "common/rpc/store_commands.h"
 #include "flotilla/batch_frame.pb.h"
 #include "store/coprocessor/coprocessor_api.h"
 #include "store/service/batch_stream.h"
@@ -126,8 +126,8 @@ constexpr Call CallOf() {
   return {&Unary<method>::Call, &Unary<method>::Seed};
 }
 
-#define FLOTILLA_CALL(COST, NAME, ...) CallOf<&KvApi::NAME>(),
-#define FLOTILLA_TXN_CALL(COST, NAME, ...) CallOf<&TxnApi::NAME>(),
+#define FLOTILLA_CALL(NAME, ...) CallOf<&KvApi::NAME>(),
+#define FLOTILLA_TXN_CALL(NAME, ...) CallOf<&TxnApi::NAME>(),
 constexpr Call kCalls[] = {{&CallBatch, &BatchSeed},
                            FLOTILLA_RAW_COMMANDS(FLOTILLA_CALL)
                                FLOTILLA_TXN_COMMANDS(FLOTILLA_TXN_CALL)};

@@ -136,6 +136,15 @@ class EveryMethodTest : public UsersClusterTest {
   int refused_ = 0;
 };
 
+TEST_F(EveryMethodTest, AStoreServesEveryMethodOfTheProtocol) {
+  const auto& service =
+      *tikvpb::BatchCommandsRequest::descriptor()->file()->FindServiceByName("Tikv");
+  for (int i = 0; i < service.method_count(); ++i) {
+    const std::string name = "tikvpb.Tikv/" + service.method(i)->name();
+    EXPECT_TRUE(node(0).server().FindUnary(name) || node(0).server().FindStream(name)) << name;
+  }
+}
+
 TEST_F(EveryMethodTest, AStoreChecksEachKeyOfEachCall) {
   const std::string before = Records(foreign_).ShortDebugString();
   const SimServer& server = Leader(foreign_).server();
