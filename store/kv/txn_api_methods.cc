@@ -70,7 +70,7 @@ void TxnApi::AddMethods(Methods& methods) {
   AddTxnReads(this, methods);
   methods.Add(&TxnApi::KvPrewrite, this,
               {"tikvpb.Tikv/KvPrewrite", kApplications, WorkClass::kWrite, KeysOfPrewrite,
-               AuditPrewrite, AddsData, DropsDatabase});
+               AuditPrewrite, AddsData, DropsDatabase, UsesReserve});
   methods.Add(&TxnApi::KvPessimisticLock, this,
               {"tikvpb.Tikv/KvPessimisticLock", kApplications, WorkClass::kLock, KeysOfLocks});
   // Stores carry out UnsafeDestroyRange with this.

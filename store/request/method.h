@@ -49,6 +49,8 @@ struct Descriptor {
   bool (*adds_data)(const Request&) = nullptr;
   // The request is audited in every keyspace.
   bool (*destroys)(const Request&, const KeyCodec&) = nullptr;
+  // It adds data in order to free space, which a spent quota allows up to a bound.
+  bool (*uses_reserve)(const Request&) = nullptr;
   // It addresses the store, so its clients ignore region errors, and it may fail halfway. It is
   // served however many requests are in flight.
   bool is_for_store = false;
@@ -130,8 +132,10 @@ class TypedMethod final : public Method {
   Demand Examine(const Message& message, RequestKeys& keys, const KeyCodec& codec) const override {
     const auto& request = static_cast<const Request&>(message);
     if (descriptor_.keys != nullptr) descriptor_.keys(request, keys);
-    return {.adds_data = descriptor_.adds_data != nullptr && descriptor_.adds_data(request),
-            .destroys = descriptor_.destroys != nullptr && descriptor_.destroys(request, codec)};
+    return {
+        .adds_data = descriptor_.adds_data != nullptr && descriptor_.adds_data(request),
+        .uses_reserve = descriptor_.uses_reserve != nullptr && descriptor_.uses_reserve(request),
+        .destroys = descriptor_.destroys != nullptr && descriptor_.destroys(request, codec)};
   }
   kvrpcpb::Context* ContextOf(Message& message) const override {
     auto& request = static_cast<Request&>(message);

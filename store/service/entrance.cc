@@ -38,7 +38,7 @@ bool CompleteDemand(const Call& call, bool has_key, Demand& demand) {
       // The source has admitted a mirror's writes under the same quota. A region refuses them
       // unless it is that mirror's standby.
       demand.adds_data &= !context.request_source().starts_with(backup::kMirrorSource);
-      demand.needs_rate = demand.adds_data || work == WorkClass::kLock;
+      demand.needs_rate = demand.adds_data || demand.uses_reserve || work == WorkClass::kLock;
       demand.is_background = IsBulk(context);
       demand.writes = true;
       return true;

@@ -30,6 +30,8 @@ struct Tenant {
   std::atomic<bool> is_audited{false};
   // The size of its quota while that is reached, and otherwise 0.
   std::atomic<uint64_t> spent_bytes{0};
+  // What it has written since then in order to free space.
+  std::atomic<uint64_t> overdraft_bytes{0};
 };
 
 struct Account {

@@ -15,6 +15,8 @@ namespace {
 constexpr double kBurstSeconds = 0.5;
 constexpr env::Duration kRateRound = std::chrono::milliseconds(10);
 constexpr env::Duration kExpiryInterval = std::chrono::milliseconds(100);
+// Any client can claim to free space. It may rewrite its whole keyspace once, and this much more.
+constexpr uint64_t kMinOverdraft = 64 << 20;
 constexpr uint64_t kTenantBackoffMs = 100;
 // A request that is served for longer has mostly waited.
 constexpr env::Duration kLongestWork = std::chrono::milliseconds(100);
@@ -58,7 +60,9 @@ absl::Status Tenants::Check(const Charge& charge) const {
   if (!charge.demand.writes) return absl::OkStatus();
   const Tenant& tenant = *charge.account->tenant;
   const uint64_t spent = tenant.spent_bytes.load(std::memory_order_relaxed);
-  if (spent != 0 && charge.demand.adds_data) [[unlikely]] {
+  const bool is_overdrawn =
+      charge.demand.uses_reserve && tenant.overdraft_bytes > spent + kMinOverdraft;
+  if (spent != 0 && (charge.demand.adds_data || is_overdrawn)) [[unlikely]] {
     return errors::kQuotaExceeded.Status(
         accounts_.TextOf(tenant.id), " has reached its size of ",
         config::FormatSize(static_cast<int64_t>(spent)),
@@ -152,6 +156,7 @@ void Tenants::End(const Charge& charge, bool has_failed, size_t answer_bytes, en
     Count(account.read_bytes, answer_bytes);
   } else if (!has_failed) {
     Count(account.writes, 1);
+    if (charge.demand.uses_reserve) Count(account.tenant->overdraft_bytes, charge.bytes);
     Count(account.written_bytes, charge.bytes);
   }
   if (charge.demand.reads_range && !has_failed) {
@@ -211,7 +216,7 @@ void Tenants::SetLimits(const std::vector<TenantLimits>& limits) {
   const env::Instant now = clock_->Now();
   const auto apply = [](const TenantLimits& allowed, Tenant& tenant) {
     tenant.has_rate = allowed.requests_per_second.has_value();
-    tenant.spent_bytes = allowed.spent_bytes;
+    if (tenant.spent_bytes.exchange(allowed.spent_bytes) == 0) tenant.overdraft_bytes = 0;
     tenant.is_audited = allowed.is_audited;
   };
   MutexLock lock(mutex_);

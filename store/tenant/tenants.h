@@ -42,6 +42,8 @@ struct Demand {
   bool needs_rate = false;
   bool writes = false;
   bool adds_data = false;
+  // Its client declares that it adds data in order to free space.
+  bool uses_reserve = false;
   // Nothing holds it back.
   bool ends_transaction = false;
   // It is audited in every keyspace.

@@ -182,6 +182,21 @@ TEST_F(TenantsTest, ASpentSizeRefusesOnlyNewData) {
               ::testing::HasSubstr("QuotaExceeded: keyspace orders has reached its size of 1MiB"));
 }
 
+TEST_F(TenantsTest, AClaimToFreeSpaceExceedsASpentSizeOnlyUpToABound) {
+  Charge charge;
+  charge.account = tenants_.accounts().Find(1, "");
+  charge.demand = {.writes = true, .uses_reserve = true};
+  charge.bytes = 1 << 20;
+  for (int time = 0; time < 2; ++time) {
+    tenants_.SetLimits({{.keyspace = 1, .spent_bytes = 10 << 20}});
+    int taken = 0;
+    for (; taken < 1000 && tenants_.TryEnter(charge); ++taken)
+      Tenants::End(charge, false, 0, clock_.Now());
+    EXPECT_EQ(taken, 75);
+    tenants_.SetLimits({});
+  }
+}
+
 TEST_F(TenantsTest, NoWritePassesAFullAuditBuffer) {
   tenants_.SetLimits({{.keyspace = 1, .is_audited = true}});
   audit::v1::Entry entry;
