@@ -181,10 +181,15 @@ absl::Status Backend::FollowUsers(client::Admin& admin) {
   if (!allowed.ok()) return IsOutage(allowed) ? allowed : absl::OkStatus();
   auth::v1::GetRequest request;
   request.set_known_version(users_.version());
+  request.set_is_web_server(true);
   request.set_wants_keys(users_.TakeWantsKeys());
   auto response =
       client::CallPd<auth::v1::GetResponse>(&admin.pd(), "flotilla.auth.v1.Auth/Get", request);
-  if (response.ok() && response->has_state()) users_.Set(std::move(*response->mutable_state()));
+  if (response.ok() && response->has_state()) {
+    users_.Set(std::move(*response->mutable_state()));
+    // The command that has made the change waits for the next report.
+    if (users_.version() != request.known_version()) poll_.next = clock_.Now();
+  }
   // An older PD has no users, and only an administrator's certificate may read them all.
   return IsOutage(response.status()) ? response.status() : absl::OkStatus();
 }

@@ -211,6 +211,12 @@ void AuthApi::Get(const auth::v1::GetRequest& request, auth::v1::GetResponse* re
   const bool sees_all =
       call.caller == nullptr || call.caller->roles().Meets(tls::Role::kAdmin | tls::Role::kPd);
   if (sees_all && request.wants_keys()) parts_.directory->WantKeys();
+  if (sees_all && request.is_web_server()) {
+    MutexLock lock(mutex_);
+    ForgetSilentWebServers();
+    web_versions_[request.header().caller_component()] = {request.known_version(),
+                                                          parts_.clock->Now()};
+  }
   if (!request.has_known_version()) {
     *response->mutable_state() = sees_all ? *state : auth::VisiblePart(*state, *call.caller);
   } else if (sees_all && request.known_version() != state->head().version()) {
@@ -385,6 +391,11 @@ void AuthApi::CheckCall(const auth::v1::CheckCallRequest& request,
   std::move(call.done)(absl::OkStatus());
 }
 
+void AuthApi::ForgetSilentWebServers() {
+  const env::Instant since = parts_.clock->Now() - std::chrono::seconds(3);
+  std::erase_if(web_versions_, [since](const auto& web) { return web.second.second < since; });
+}
+
 void AuthApi::GetSpread(const auth::v1::GetSpreadRequest& request,
                         auth::v1::GetSpreadResponse* response, rpc::Done done) {
   const auto state =
@@ -397,6 +408,13 @@ void AuthApi::GetSpread(const auth::v1::GetSpreadRequest& request,
     (store.IsDisconnected(parts_.clock->Now()) ? response->mutable_silent_stores()
                                                : response->mutable_waiting_stores())
         ->Add(store.meta.id());
+  }
+  {
+    MutexLock lock(mutex_);
+    ForgetSilentWebServers();
+    const auto lags = [&request](const auto& web) { return web.second.first < request.version(); };
+    response->set_waiting_web_servers(
+        static_cast<uint32_t>(std::ranges::count_if(web_versions_, lags)));
   }
   std::move(done)(absl::OkStatus());
 }

@@ -64,6 +64,7 @@ class AuthApi final : public env::Stage {
 
  private:
   void Refresh();
+  void ForgetSilentWebServers() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void Describe(auth::v1::GetStatusResponse& status) const;
   void AddMetrics(metrics::Samples& samples) const;
   // Checks the change and the caller's right to make it, and fills in what PD decides.
@@ -80,6 +81,8 @@ class AuthApi final : public env::Stage {
   // These two are as the stores have reported them to this member.
   std::map<uint64_t, uint64_t> store_versions_ ABSL_GUARDED_BY(mutex_);
   auth::v1::KeyFormat key_format_ ABSL_GUARDED_BY(mutex_) = auth::v1::FORMAT_UNKNOWN;
+  // When each version was last reported by a web server, by its address.
+  std::map<std::string, std::pair<uint64_t, env::Instant>> web_versions_ ABSL_GUARDED_BY(mutex_);
   const metrics::Source metrics_;
 };
 

@@ -35,7 +35,8 @@ absl::Status AwaitSpread(CommandContext& context, uint64_t version) {
                              [&]() -> absl::StatusOr<bool> {
                                ASSIGN_OR_RETURN(spread, CallAuth<auth::v1::GetSpreadResponse>(
                                                             context, "GetSpread", question));
-                               return spread.waiting_stores().empty();
+                               return spread.waiting_stores().empty() &&
+                                      spread.waiting_web_servers() == 0;
                              }));
   for (const uint64_t store : spread.silent_stores()) {
     context.console.err << "flotilla: store " << store

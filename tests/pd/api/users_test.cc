@@ -45,6 +45,19 @@ TEST_F(PdUsersTest, WrongChangesAreRefusedWithTheReason) {
   EXPECT_EQ(users_.directory.version(), version);
 }
 
+TEST_F(PdUsersTest, AChangeWaitsForTheWebServersThatStillReport) {
+  const auto lacking = [this](uint64_t version) {
+    auth::v1::GetSpreadRequest request;
+    request.set_version(version);
+    return Call(api_, &AuthApi::GetSpread, request).waiting_web_servers();
+  };
+  Call(api_, &AuthApi::Get, FromText<auth::v1::GetRequest>("known_version: 1 is_web_server: true"));
+  EXPECT_EQ(lacking(1), 0U);
+  EXPECT_EQ(lacking(2), 1U);
+  RunFor(std::chrono::seconds(4));
+  EXPECT_EQ(lacking(2), 0U);
+}
+
 TEST_F(PdUsersTest, AnOwnerGrantsOnlyWithinItsKeys) {
   ASSERT_EQ(Change("name: 'bob' create {}"), "");
   Become("ada");
