@@ -160,6 +160,7 @@ class JobsTest(unittest.TestCase):
         site, folder, log, lost = self.site, self.site.directory / "lost", self.stopped_log, self.after_the_stop
         self.collection.result()
         log.process.send_signal(signal.SIGCONT)
+        self.assertNotEqual(log.reach(site.now())["log"], log.lines[0]["log"])
         await_that("a second backup", lambda: len(site.cli("backup", "list", folder)["backups"]) == 2)
         old, new = site.cli("backup", "list", folder)["logs"]
         self.assertLess(int(old.get("to_timestamp", 0)), lost)

@@ -84,18 +84,23 @@ class S3Test(unittest.TestCase):
 
     def test_of_two_logs_that_write_the_same_segment_the_overwritten_one_ends(self):
         self.s3.conditions = "ignored"
-        arrived, both, writes = threading.Event(), threading.Barrier(2), itertools.count()
+        arrived, is_overwritten = threading.Event(), threading.Event()
 
-        def collide(method, path):
-            if method == "PUT" and "/0000000001-" in path and next(writes) < 2:
-                arrived.set()
-                both.wait(PATIENCE)
-        self.s3.fault = collide
-        logs = [self.start("backup", "log", LOCATION)]
+        def overwrite(method, path):
+            if method != "PUT" or "/0000000001-" not in path or arrived.is_set():
+                return None
+            arrived.set()
+            is_overwritten.wait(PATIENCE)
+            return 200
+        self.s3.fault = overwrite
+        first = self.start("backup", "log", LOCATION)
         self.assertTrue(arrived.wait(PATIENCE))
-        logs.append(self.start("backup", "log", LOCATION))
-        ended, = await_that("one of them ends", lambda: [log for log in logs if log.poll() is not None])
-        self.assertIn("another process continues", ended.stderr.read())
+        second = self.start("backup", "log", LOCATION)
+        await_that("the second log has written", lambda: any("/0000000001-" in name for name in list(self.s3.files)))
+        second.kill()
+        is_overwritten.set()
+        self.assertEqual(first.wait(PATIENCE), 1)
+        self.assertIn("another process continues", first.stderr.read())
 
     def test_a_backup_waits_while_the_service_asks_it_to_slow_down(self):
         refusals = iter([503] * 8)
