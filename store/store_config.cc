@@ -185,7 +185,8 @@ void AddAdmission(config::OptionSet& options, StoreConfig& config) {
                   {"admission.min-writes",
                    "Lower bound of the adaptive limit on writes in progress: what one sync of a "
                    "slow disk should cover. Each write counts its keys and values plus 512 bytes. "
-                   "It takes precedence over the upper bounds."},
+                   "It takes precedence over the upper bounds. admission.shared-delay can lower "
+                   "the limit to a quarter of it."},
                   {64 * kKiB, kGiB});
   options.AddSize(&config.admission.max_write_bytes,
                   {"admission.max-writes",

@@ -91,7 +91,10 @@ void WriteLimiter::Adjust() {
   fastest_.store(shortest, std::memory_order_relaxed);
   fastest_until_.store(clock_->Now() + 2 * kInterval, std::memory_order_relaxed);
   uint64_t limit = this->limit();
-  if (excess_nanos_.exchange(0) > 0 || all_stood) {
+  if (excess_nanos_.exchange(0) > 0) {
+    // The lower bound is there for slow syncs, and these writes do not wait for the disk.
+    limit = std::max(limits_.min_bytes / 4, limit - limit / 4);
+  } else if (all_stood) {
     limit = std::max(limits_.min_bytes, limit - limit / 4);
   } else if (was_full) {
     limit = std::min(limits_.max_bytes, limit + limit / 8);

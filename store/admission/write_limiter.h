@@ -9,8 +9,8 @@
 // slow with few writes, too.
 //
 // Inside the limit no write can pass another. So in a shared store the limit also shrinks while
-// writes wait mostly for threads, because more of them would then add latency and no throughput.
-// The time of syncs and of the network never has that effect.
+// writes wait mostly for threads, because more of them would then add much latency and little
+// throughput. The time of syncs and of the network never has that effect.
 //
 // A write with less time left than the fastest recent write took is refused as well: it would miss
 // its deadline, and delay the others.

@@ -283,7 +283,7 @@ TEST_F(WriteQueueTest, InASharedStoreOnlyWaitsForThreadsLowerTheLimit) {
   EXPECT_EQ(limit_after(milliseconds(1)), 4 * kMiB);
   Use(2);
   EXPECT_EQ(limit_after(milliseconds(29)), 4 * kMiB);
-  EXPECT_EQ(limit_after(milliseconds(1)), kMiB);
+  EXPECT_EQ(limit_after(milliseconds(1)), kMiB / 4);
 }
 
 TEST_F(WriteQueueTest, WhenTheGroupsStopAllThatWaitIsAnswered) {
