@@ -232,6 +232,8 @@ absl::Status Directory::OnUnknownKey(const absl::Status& unknown) const {
   std::erase_if(unknown_keys_, [&](const auto& one) { return now >= one.second + kMemory; });
   if (unknown_keys_.size() < kMaxKeys) unknown_keys_.try_emplace(key, now);
   const auto met = unknown_keys_.find(key);
+  // Made-up keys may have filled the table, and must not keep a real one from being fetched.
+  if (met == unknown_keys_.end()) wants_keys_ = true;
   if (met == unknown_keys_.end() || now >= met->second + kFetchTime) {
     return absl::PermissionDeniedError(key + "; `flotilla status` shows if PD cannot fetch them");
   }

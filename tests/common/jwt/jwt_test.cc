@@ -209,5 +209,18 @@ TEST_F(JwtTest, AnUnknownKeyIsAskedForBeforeItIsRefused) {
   EXPECT_FALSE(users_.TakeWantsKeys());
 }
 
+TEST_F(JwtTest, MadeUpKeysDoNotKeepANewOneFromBeingFetched) {
+  const auth::JwtReader knows_no_key = [](std::string_view token, const auth::v1::Head&) {
+    return absl::StatusOr<auth::Claims>(absl::UnavailableError(std::string(token)));
+  };
+  metrics::Registry metrics;
+  auth::Directory users(&clock_, &metrics, knows_no_key);
+  users.Set(state_);
+  for (int key = 0; key < 200; ++key) {
+    EXPECT_FALSE(users.Authenticate(std::to_string(key) + "..").ok());
+    EXPECT_TRUE(users.TakeWantsKeys()) << key;
+  }
+}
+
 }  // namespace
 }  // namespace flotilla::jwt
