@@ -98,6 +98,8 @@ void HistoryWriter::Run(const kvrpcpb::Context& context, const std::shared_ptr<W
   command.erased = write->erased;
   if (!write->erased) command.keys.assign(write->keys.begin(), write->keys.end());
   command.adds_data = write->proposal.adds_data;
+  // The deletion of a key copies its value into the history.
+  command.uses_reserve = !write->erased;
   command.decide = [this, write](std::optional<txn::Timestamp> timestamp, TxnDecision& decision) {
     return Decide(*write, timestamp.value(), decision);
   };

@@ -93,9 +93,8 @@ absl::Status RegionPeer::CheckProposal(const multiraft::Proposal& proposal) {
   }
   if (region.merge().IsSource()) return region.CheckNotMerging();
   // The disk may have filled up since the write was accepted.
-  if (proposal.adds_data || (proposal.uses_reserve && env_.room->IsCritical())) {
-    return env_.room->CheckGrowth(region);
-  }
+  if (proposal.adds_data) return env_.room->CheckGrowth(region);
+  if (proposal.uses_reserve) return env_.room->TakeReserve(command.size());
   if (header->kind != CommandKind::kSplit) [[likely]]
     return absl::OkStatus();
   const auto split = DecodeSplit(header->version, command);

@@ -1,5 +1,6 @@
 #include "store/region/disk_room.h"
 
+#include <algorithm>
 #include <optional>
 #include <variant>
 
@@ -8,6 +9,12 @@
 #include "common/errors/region_error.h"
 
 namespace flotilla::store {
+namespace {
+
+constexpr uint64_t kSmallWrite = 256 << 10;
+constexpr uint64_t kRoomForSmallWrites = 4 << 20;
+
+}  // namespace
 
 DiskRoom::DiskRoom(StoreId self, const disk::DiskReserve* reserve, metrics::Registry* metrics)
     : self_(self),
@@ -23,6 +30,8 @@ absl::Status DiskRoom::CheckGrowth(const Region& region) {
                                                 " has less free disk space than storage.reserve: "
                                                 "delete data, add a store, or enlarge the disk"));
   }
+  if (has_taken_.load(std::memory_order_relaxed)) [[unlikely]]
+    has_taken_ = false;  // The next full disk has its whole reserve again.
   if (!others_full_.load(std::memory_order_relaxed)) [[likely]]
     return absl::OkStatus();
   const std::optional<StoreId> full = WhatStopsGrowth(region);
@@ -31,6 +40,34 @@ absl::Status DiskRoom::CheckGrowth(const Region& region) {
   return errors::DiskFull(
       *full, absl::StrCat("no majority of region ", region.id().value(),
                           "'s stores has disk space; store ", full->value(), " has none"));
+}
+
+// The free space alone would answer too late: a write takes space in the Raft log first, and as
+// much again when its memtable is flushed. The rest is left for earlier writes and compactions.
+absl::Status DiskRoom::TakeReserve(uint64_t bytes) {
+  if (!IsFull()) [[likely]]
+    return absl::OkStatus();
+  MutexLock lock(mutex_);
+  if (!has_taken_.exchange(true)) taken_ = taken_by_small_ = 0;
+  const uint64_t room = reserve_->room_to_leave();
+  const uint64_t freed = room - std::min(room, last_room_);
+  last_room_ = room;
+  taken_ -= std::min(taken_, freed);
+  taken_by_small_ -= std::min(taken_by_small_, freed);
+  if (!IsCritical() && taken_ + bytes <= room / 4) {
+    taken_ += bytes;
+    return absl::OkStatus();
+  }
+  if (!IsCritical() && bytes <= kSmallWrite && taken_by_small_ + bytes <= kRoomForSmallWrites) {
+    taken_by_small_ += bytes;
+    return absl::OkStatus();
+  }
+  refused_.Increment();
+  return errors::DiskFull(
+      self_, absl::StrCat("store ", self_.value(),
+                          " is full, and storage.reserve has no room for what this deletion must "
+                          "write first: delete less at a time, delete a range of keys, wait for "
+                          "garbage collection, or enlarge the disk"));
 }
 
 std::optional<StoreId> DiskRoom::WhatStopsGrowth(const Region& region) const {

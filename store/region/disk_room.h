@@ -32,6 +32,10 @@ class DiskRoom {
 
   // DiskFull, which names a store, when the region's data must not grow now.
   absl::Status CheckGrowth(const Region& region);
+  // For a write of `bytes` that frees space only later. Returns DiskFull when such writes have had
+  // their part of a full disk's reserve. Small ones get a little more, so that a large transaction
+  // which does not fit cannot block the deletions that do.
+  absl::Status TakeReserve(uint64_t bytes);
 
   // The reserve is running low.
   bool IsCritical() const { return reserve_->level() == disk::DiskLevel::kCritical; }
@@ -59,6 +63,11 @@ class DiskRoom {
   std::atomic<bool> others_full_{false};
   mutable Mutex mutex_;
   std::set<StoreId> full_ ABSL_GUARDED_BY(mutex_);
+  // The bytes that TakeReserve has admitted, less the space that has become free since.
+  uint64_t taken_ ABSL_GUARDED_BY(mutex_) = 0;
+  uint64_t taken_by_small_ ABSL_GUARDED_BY(mutex_) = 0;
+  uint64_t last_room_ ABSL_GUARDED_BY(mutex_) = 0;
+  std::atomic<bool> has_taken_{false};
 };
 
 }  // namespace flotilla::store

@@ -16,6 +16,9 @@ constexpr uint64_t kReserve = 1000;
 
 class DiskRoomTest : public ::testing::Test {
  protected:
+  explicit DiskRoomTest(uint64_t reserve = kReserve)
+      : reserve_(&files_, ".", reserve, &clock_, &metrics_) {}
+
   // On stores 1 (this one) to `voters`, and a learner on the next one.
   static Region RegionOf(uint64_t voters) {
     metapb::Region region;
@@ -49,7 +52,7 @@ class DiskRoomTest : public ::testing::Test {
   env::ManualClock clock_;
   env::MemoryFileSystem files_;
   metrics::Registry metrics_;
-  disk::DiskReserve reserve_{&files_, ".", kReserve, &clock_, &metrics_};
+  disk::DiskReserve reserve_;
   DiskRoom room_{StoreId(1), &reserve_, &metrics_};
 };
 
@@ -62,6 +65,45 @@ TEST_F(DiskRoomTest, AFullStoreGrowsNoRegionThatItLeads) {
   Leave(2 * kReserve);
   EXPECT_EQ(RefusedFor(RegionOf(3)), 0);
   EXPECT_FALSE(room_.IsFull());
+}
+
+class LargeReserveTest : public DiskRoomTest {
+ protected:
+  static constexpr uint64_t kMiB = 1 << 20;
+
+  LargeReserveTest() : DiskRoomTest(32 * kMiB) { Leave(0); }
+  // How many writes of that size are admitted, up to 100.
+  int Take(uint64_t bytes) {
+    int count = 0;
+    while (count < 100 && room_.TakeReserve(bytes).ok()) ++count;
+    return count;
+  }
+};
+
+TEST_F(LargeReserveTest, ALargeDeletionThatDoesNotFitLeavesRoomForSmallOnes) {
+  Leave(24 * kMiB);
+  EXPECT_EQ(Take(kMiB), 3);
+  Leave(12 * kMiB);
+  EXPECT_EQ(Take(kMiB), 0);
+  EXPECT_EQ(Take(kMiB / 8), 32);
+}
+
+TEST_F(LargeReserveTest, SpaceThatBecomesFreeCanBeTakenAgain) {
+  Leave(24 * kMiB);
+  ASSERT_EQ(Take(kMiB), 3);
+  Leave(28 * kMiB);
+  EXPECT_EQ(Take(kMiB), 4);
+  Leave(64 * kMiB);
+  EXPECT_EQ(RefusedFor(RegionOf(3)), 0);
+  EXPECT_EQ(Take(kMiB), 100);
+  Leave(0);
+  Leave(24 * kMiB);
+  EXPECT_EQ(Take(kMiB), 3);
+}
+
+TEST_F(LargeReserveTest, TheLastQuarterIsNotTaken) {
+  Leave(7 * kMiB);
+  EXPECT_EQ(Take(1), 0);
 }
 
 TEST_F(DiskRoomTest, AMajorityWithRoomIsNeeded) {
