@@ -99,6 +99,14 @@ TEST_F(SnapshotTest, ASnapshotThatIsTooOldDoesNotTakeTheBarrierFromOthers) {
   EXPECT_EQ(world_.barriers.begin()->second, kept.timestamp());
 }
 
+TEST_F(SnapshotTest, AKeyspaceThatIsHeldBehindTheSafePointIsReadable) {
+  const Timestamp old = Given({"a"}, "1").commit_ts;
+  world_.safe_point = old;
+  world_.safe_point_elsewhere = Given({"a"}, "2").commit_ts;
+  EXPECT_EQ(Text(Get(Open({.timestamp = old}).value(), "a")), "1");
+  EXPECT_TRUE(IsSnapshotTooOld(Open({.timestamp = old - 1}).status()));
+}
+
 TEST_F(SnapshotTest, ARefusedBarrierFailsNothing) {
   world_.refuses_barriers = true;
   Transaction txn = Writing({"a"}, "1");

@@ -295,17 +295,20 @@ class WorldLinks final : public StoreConnector, public pdclient::PdClient {
 
  private:
   absl::Status CallPd(std::string_view method, const Message& request, Message* response) {
+    const Timestamp furthest = std::max(world_.safe_point, world_.safe_point_elsewhere);
     if (const auto* set = dynamic_cast<const pdpb::SetGCBarrierRequest*>(&request)) {
       MutexLock lock(world_.mutex);
       world_.calls.push_back({"SetGCBarrier", 0, nullptr});
-      if (world_.refuses_barriers || set->barrier_ts() < world_.safe_point) {
+      if (world_.refuses_barriers || set->barrier_ts() < furthest) {
         return absl::UnknownError("refused");
       }
       world_.barriers[set->barrier_id()] = set->barrier_ts();
     } else if (const auto* drop = dynamic_cast<const pdpb::DeleteGCBarrierRequest*>(&request)) {
       world_.barriers.erase(drop->barrier_id());
     } else if (auto* state = dynamic_cast<pdpb::GetGCStateResponse*>(response)) {
-      state->mutable_gc_state()->set_txn_safe_point(world_.safe_point);
+      const bool is_own =
+          dynamic_cast<const pdpb::GetGCStateRequest&>(request).has_keyspace_scope();
+      state->mutable_gc_state()->set_txn_safe_point(is_own ? world_.safe_point : furthest);
     } else {
       return world_.cluster.CallPd(method, request, response);
     }

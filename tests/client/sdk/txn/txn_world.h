@@ -68,6 +68,8 @@ struct TxnBackend {
   bool knows_max_ts = true;
   Timestamp safe_ts = 0;
   Timestamp safe_point = 0;
+  // The safe point of the other keyspaces, if it is further ahead.
+  Timestamp safe_point_elsewhere = 0;
   bool refuses_barriers = false;
   uint64_t max_answer_bytes = UINT64_MAX;
   std::map<std::string, Timestamp> barriers;
