@@ -61,6 +61,8 @@ class AdmissionTest : public UsersClusterTest {
     Ticker ticker(&cluster_->world());
     const store::WriteQueue& queue = *store_->core().entrance().parts().writes;
     const auto waits_in_vain = [&] {
+      // A new write would set the queue in motion, and so hide the fault.
+      if (queue.WaitsInVain()) return true;
       for (Team& team : teams_) {
         const int missing = team.concurrency - team.in_flight;
         for (int i = 0; i < missing; ++i) SendFor(team);
