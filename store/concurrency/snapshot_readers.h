@@ -83,7 +83,7 @@ class SnapshotReaders {
   const SafePoints* const safe_points_;
   std::atomic<uint64_t> oldest_{UINT64_MAX};
   std::atomic<uint64_t> anonymous_{0};
-  // 0: keyspaces are not told apart.
+  // While this is 0, readers are not tracked by keyspace.
   std::atomic<uint64_t> new_from_{0};
   mutable Mutex mutex_;
   // PD's time, and when it was received.

@@ -164,7 +164,7 @@ void Keeper::SetBarrier(Timestamp timestamp, std::vector<Waiter> waiters) {
     // transaction that is too old does not leave all others without a barrier.
     pdpb::GetGCStateRequest question;
     question.set_exclude_gc_barriers(true);
-    // Somebody else's barrier may hold this keyspace behind the others, and it is still readable.
+    // Another user's barrier may keep this keyspace's safe point below the cluster's.
     if (services_->codec().is_v2()) {
       question.mutable_keyspace_scope()->set_keyspace_id(services_->codec().keyspace().value());
     }

@@ -53,7 +53,7 @@ TEST_F(AccessTest, ListsHaveNamesAndEndsOfNames) {
   EXPECT_FALSE(MayCall(server, "stores.example.com", raft));
   EXPECT_FALSE(MayCall(server, "a.stores.example.com.evil", raft));
   EXPECT_FALSE(MayCall(server, "flotilla-store", raft));
-  EXPECT_TRUE(MayCall(server, "whoever", Role::kClient));
+  EXPECT_TRUE(MayCall(server, "any-name", Role::kClient));
   EXPECT_FALSE(server.Check({}, Role::kClient, "").ok());
 }
 
