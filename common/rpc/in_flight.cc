@@ -14,6 +14,8 @@ constexpr uint64_t kBackoffMs = 100;
 constexpr size_t kShares = 4;
 // Requests that a stream may have in any case: the client's batches should not be cut up.
 constexpr size_t kMinRequests = 16;
+constexpr size_t kReserveDivisor = 16;
+constexpr size_t kMinReserveBytes = 64 << 10;
 
 InFlightLimits ShareOf(const InFlightLimits& limits) {
   return {.requests = std::max(limits.requests / kShares, kMinRequests),
@@ -52,6 +54,14 @@ absl::Status InFlight::Enter(size_t requests, size_t bytes) {
     return absl::OkStatus();
   refused_.Increment(static_cast<double>(requests));
   return busy_;
+}
+
+bool InFlight::HasReserve() const {
+  const auto is_within = [](size_t used, size_t limit, size_t least) {
+    return used < limit || used - limit < std::max(limit / kReserveDivisor, least);
+  };
+  return is_within(requests(), limits_.requests, kMinRequests) &&
+         is_within(bytes(), limits_.bytes, kMinReserveBytes);
 }
 
 void InFlight::AwaitRoom(std::function<void()> wake) {
@@ -96,11 +106,16 @@ size_t InFlight::max_parsing_bytes() const { return std::max(limits_.bytes, kMin
 
 absl::Status InFlight::CheckBytes() const { return HasRoomFor(0) ? absl::OkStatus() : busy_; }
 
-absl::Status Room::Take(InFlight* in_flight, size_t request_bytes) {
+absl::Status Room::Take(InFlight* in_flight, size_t request_bytes, bool is_urgent) {
   // The approximate memory that a call takes besides its messages.
   constexpr size_t kOverheadBytes = 2 << 10;
   bytes_ = request_bytes + kOverheadBytes;
-  absl::Status status = in_flight->Enter(1, bytes_);
+  absl::Status status;
+  if (is_urgent && in_flight->HasReserve()) {
+    in_flight->Grow(1, bytes_);
+  } else {
+    status = in_flight->Enter(1, bytes_);
+  }
   if (status.ok()) in_flight_ = in_flight;
   return status;
 }

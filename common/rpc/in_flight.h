@@ -32,6 +32,8 @@ class InFlight {
   absl::Status Enter(size_t requests, size_t bytes);
   // Like TryEnter, without counting a refusal: the requests will wait.
   bool TryEnter(size_t requests, size_t bytes);
+  // Urgent requests may exceed the limits by a reserve, because those in flight may wait for them.
+  bool HasReserve() const;
   // Calls `wake` once when TryEnter succeeds again, at once if it would. Any thread may.
   void AwaitRoom(std::function<void()> wake);
   // Requests that are being refused, or have grown by parsing, take memory too and count.
@@ -81,7 +83,7 @@ class InFlight {
 // What one unary call has of an InFlight. Without Take it counts nothing. Not thread-safe.
 class Room {
  public:
-  absl::Status Take(InFlight* in_flight, size_t request_bytes);
+  absl::Status Take(InFlight* in_flight, size_t request_bytes, bool is_urgent);
   bool is_taken() const { return in_flight_ != nullptr; }
   void Grow(size_t bytes);
   void AddAnswer(size_t bytes);

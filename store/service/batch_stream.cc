@@ -212,6 +212,8 @@ absl::Status BatchStream::Prepare(std::string_view unparsed, const absl::Status&
   item.answer = answer;
   item.own_response.reset(item.response = facts.response->New());
   absl::Status status = facts.is_limited ? refusal : absl::OkStatus();
+  if (!status.ok() && facts.work == WorkClass::kUrgent && in_flight_->HasReserve())
+    status = absl::OkStatus();
   if (status.ok() && method->is_queued_write()) {
     status = entrance_->Admit(*method, unparsed.size(),
                               LocalReader::TimeOf(command.MaxExecutionMs()), item.charge.came);

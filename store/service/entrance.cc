@@ -101,7 +101,9 @@ class UnaryAdapter final : public rpc::UnaryHandler {
     if (!method_->facts().is_limited) return absl::OkStatus();
     const Entrance::Parts& parts = entrance_->parts();
     const absl::Status status = entrance_->Admit(*method_, bytes, allowed, parts.clock->Now());
-    return status.ok() ? room.Take(parts.in_flight, bytes) : status;
+    return status.ok()
+               ? room.Take(parts.in_flight, bytes, method_->facts().work == WorkClass::kUrgent)
+               : status;
   }
   void Refuse(const absl::Status& error, Message* response) const override {
     method_->Refuse(error, response, [](const absl::Status&) {});

@@ -52,6 +52,14 @@ class NoSplits final : public RegionSplitter {
   }
 };
 
+struct Commits {
+  void Commit(const kvrpcpb::CommitRequest& request, kvrpcpb::CommitResponse* response,
+              Responder done) {
+    response->set_commit_version(request.commit_version());
+    std::move(done)(absl::OkStatus());
+  }
+};
+
 class KvServiceTest : public ::testing::Test {
  protected:
   void SetUp() override {
@@ -68,7 +76,11 @@ class KvServiceTest : public ::testing::Test {
     on.splitter = &splitter_;
     on.slow_score = [this] { return slow_score_(); };
     api_ = std::make_unique<KvApi>(on, KvLimits{});
-    store_.With(api_.get()).Bind(server_.server());
+    Entrance& entrance = store_.With(api_.get());
+    entrance.methods().Add(
+        &Commits::Commit, &commits_,
+        {"tikvpb.Tikv/KvCommit", kApplications, WorkClass::kUrgent, ItsKeys<auth::kWrite>});
+    entrance.Bind(server_.server());
     server_.Start();
     channel_ = client_.pool().Get(server_.address());
   }
@@ -122,6 +134,7 @@ class KvServiceTest : public ::testing::Test {
   std::function<double()> slow_score_ = [] { return 1; };
   LocalReader reader_{StoreId(1), &index_, &groups_, &clock_};
   std::unique_ptr<KvApi> api_;
+  Commits commits_;
   rpc::InFlight& in_flight_ = store_.in_flight;
   rpc::TestServer server_{rpc::ServerOptions{.max_receive_bytes = 2047 * kMiB}};
   rpc::TestClient client_;
@@ -150,6 +163,25 @@ TEST_F(KvServiceTest, WhenTooMuchIsInFlightRequestsAreRefusedAtOnce) {
     EXPECT_TRUE(Ask(batch, request)->rawget().region_error().has_region_not_found());
     EXPECT_TRUE(AskAlone(Get(1))->region_error().has_region_not_found());
   }
+  EXPECT_TRUE(AwaitNothingInFlight());
+}
+
+TEST_F(KvServiceTest, RequestsThatReleaseLocksHaveABoundedReserve) {
+  BatchClient batch(&client_.loop(), channel_, {}, env::Random(1));
+  BatchClient::Request request;
+  request.mutable_commit()->set_commit_version(5);
+  const auto commit_alone = [&] {
+    return *AskAlone<kvrpcpb::CommitResponse>("KvCommit", request.commit());
+  };
+  const size_t limit = in_flight_.free_bytes();
+  in_flight_.Grow(1, limit);
+  EXPECT_TRUE(AskAlone(Get(1))->region_error().has_server_is_busy());
+  EXPECT_EQ(Ask(batch, request)->commit().commit_version(), 5u);
+  EXPECT_EQ(commit_alone().commit_version(), 5u);
+  in_flight_.Grow(1, limit);
+  EXPECT_TRUE(Ask(batch, request)->commit().region_error().has_server_is_busy());
+  EXPECT_TRUE(commit_alone().region_error().has_server_is_busy());
+  in_flight_.Leave(2, 2 * limit);
   EXPECT_TRUE(AwaitNothingInFlight());
 }
 
