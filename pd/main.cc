@@ -12,6 +12,7 @@
 
 #include "common/base/json_log.h"
 #include "common/base/log.h"
+#include "common/base/log_queue.h"
 #include "common/config/command_line.h"
 #include "common/config/option_set.h"
 #include "common/encryption/key_store.h"
@@ -43,7 +44,8 @@ void StartAnew(char** argv) {
 }
 
 void PrintFailure(const absl::Status& why) {
-  std::cerr << "flotilla-pd: " << flotilla::base::AsLogged(std::string(why.message())) << std::endl;
+  flotilla::base::PrintLastLine("flotilla-pd: " +
+                                flotilla::base::AsLogged(std::string(why.message())));
 }
 
 // Less than the 10 s after which a process manager kills the process.
@@ -78,6 +80,7 @@ int main(int argc, char** argv) {
   }
   flotilla::base::SetLogFormat(config.log.format);
   flotilla::env::TakeSignals();
+  flotilla::env::QueueLogLines();
   LOG_INFO("PD member: starting, data in {}", config.data_dir);
   for (const std::string& note : options.Notes()) LOG_INFO("{}", note);
   for (const std::string& warning : options.Warnings()) LOG_WARN("{}", warning);

@@ -11,6 +11,7 @@
 #include "common/base/bytes.h"
 #include "common/base/json_log.h"
 #include "common/base/log.h"
+#include "common/base/log_queue.h"
 #include "common/base/mutex.h"
 #include "common/config/command_line.h"
 #include "common/config/option_set.h"
@@ -89,6 +90,7 @@ int Run(int argc, char** argv) {
   }
   base::SetLogFormat(config.log.format);
   env::TakeSignals();
+  env::QueueLogLines();
   for (const std::string& note : options.Notes()) LOG_INFO("{}", note);
   for (const std::string& warning : options.Warnings()) LOG_WARN("{}", warning);
 
@@ -117,8 +119,7 @@ int Run(int argc, char** argv) {
   auto store = Store::Start(started_with, config_json);
   if (!store.ok()) {
     if (!started_with.log.file.empty()) LOG_ERROR("{}", store.status().ToString());
-    std::cerr << "flotilla-store: " << base::AsLogged(FromAbsl(store.status().message())) << "\n";
-    base::FlushLogs();
+    base::PrintLastLine("flotilla-store: " + base::AsLogged(FromAbsl(store.status().message())));
     std::_Exit(env::ExitCodeOf(store.status()));
   }
   reloader.SetStore(store->get());

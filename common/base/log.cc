@@ -10,6 +10,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/base/key_text.h"
+#include "common/base/log_queue.h"
 #include "common/base/mutex.h"
 #include "common/base/recent_log.h"
 
@@ -143,8 +144,10 @@ absl::Status InitLogging(const LogOptions& options) {
 }
 
 absl::Status ReopenLog() {
+  const LogQueue* const queue = LogQueue::Find();
   for (const spdlog::sink_ptr& sink : Logger()->sinks()) {
-    auto* const file = dynamic_cast<FileSink*>(sink.get());
+    auto* const file = dynamic_cast<FileSink*>(
+        queue != nullptr && sink.get() == queue ? queue->destination() : sink.get());
     if (file == nullptr) continue;
     try {
       file->Reopen();

@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "common/base/check.h"
 #include "common/base/log.h"
+#include "common/base/log_queue.h"
 
 namespace flotilla::env {
 namespace {
@@ -44,8 +45,7 @@ void ExitOnDiskFailure::OnDiskFailure(const absl::Status& why) {
       absl::IsFailedPrecondition(why) ? "the data under " : "the disk under ", data_dir_,
       " cannot be trusted, the process stops: ", why.ToString(), ". ", WayOut(why));
   LOG_ERROR("{}", line);
-  if (to_stderr_) std::fprintf(stderr, "%s\n", base::AsLogged(line).c_str());
-  base::FlushLogs();
+  to_stderr_ ? base::PrintLastLine(base::AsLogged(line)) : base::FlushLogs();
   // No destructor runs: threads may be anywhere, and none of them may send another message.
   std::_Exit(kDiskFailureExitCode);
 }

@@ -8,15 +8,20 @@
 
 #include <algorithm>
 #include <charconv>
+#include <cstdlib>
 #include <filesystem>
 #include <fstream>
 #include <limits>
+#include <memory>
 #include <optional>
 #include <sstream>
 #include <string_view>
+#include <thread>
 #include <vector>
 
 #include "absl/strings/str_split.h"
+#include "common/base/log.h"
+#include "common/base/log_queue.h"
 
 namespace flotilla::env {
 namespace {
@@ -137,6 +142,19 @@ std::optional<Duration> IdleTime(const std::string& root) {
 }
 
 }  // namespace
+
+void QueueLogLines() {
+  spdlog::sink_ptr& sink = base::Logger()->sinks().front();
+  const auto queue = std::make_shared<base::LogQueue>(sink);
+  sink = queue;
+  base::Logger()->flush_on(spdlog::level::off);
+  std::atexit(&base::FlushLogs);
+  // The thread may be blocked for ever, so the end of the process does not wait for it.
+  std::thread([queue] {
+    pthread_setname_np(pthread_self(), "log-lines");
+    while (true) queue->WriteSome();
+  }).detach();
+}
 
 void TakeSignals() {
   const sigset_t signals = TakenSignals();

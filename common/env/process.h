@@ -17,6 +17,9 @@ namespace flotilla::env {
 // Children are reaped by the kernel: a server starts none, but as process 1 of a container it
 // inherits those that others leave behind.
 void TakeSignals();
+// From now on a thread of its own writes the log, so that no other one waits for a line.
+// REQUIRES: InitLogging and TakeSignals were called, and no other thread runs yet.
+void QueueLogLines();
 
 // Blocks until SIGTERM or SIGINT, and returns its number. Calls `on_hangup` for each SIGHUP, by
 // which log rotation asks for a new file.

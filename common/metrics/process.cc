@@ -11,6 +11,8 @@
 #include <string>
 #include <system_error>
 
+#include "common/base/log_queue.h"
+
 namespace flotilla::metrics {
 namespace {
 
@@ -81,6 +83,11 @@ void DescribeProcess(Samples& samples) {
                      static_cast<double>(boot) + ticks / static_cast<double>(sysconf(_SC_CLK_TCK)));
   }
   samples.AddGauge("process_open_fds", "Open file descriptors", OpenFiles());
+  if (const base::LogQueue* const log = base::LogQueue::Find()) {
+    samples.AddCounter("flotilla_log_lines_dropped_total",
+                       "Log lines dropped because their destination blocked or failed",
+                       static_cast<double>(log->dropped()));
+  }
   rlimit limit{};
   if (getrlimit(RLIMIT_NOFILE, &limit) == 0) {
     samples.AddGauge("process_max_fds", "Limit of open file descriptors",
