@@ -18,6 +18,7 @@
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 #include "common/pdclient/leader_finder.h"
+#include "common/pdclient/majority.h"
 
 namespace flotilla::toolkit {
 namespace {
@@ -313,15 +314,8 @@ std::set<uint64_t> RunningStores(const ClusterState& state) {
 }
 
 bool HasQuorum(const metapb::Region& region, const std::set<uint64_t>& stores) {
-  const auto has_majority_without = [&](metapb::PeerRole left_out) {
-    int margin = 0;
-    for (const metapb::Peer& peer : region.peers()) {
-      if (peer.role() == metapb::Learner || peer.role() == left_out) continue;
-      margin += stores.contains(peer.store_id()) ? 1 : -1;
-    }
-    return margin > 0;
-  };
-  return has_majority_without(metapb::IncomingVoter) && has_majority_without(metapb::DemotingVoter);
+  return HasMajority(region,
+                     [&](const metapb::Peer& peer) { return stores.contains(peer.store_id()); });
 }
 
 std::string VersionText(std::string_view release, std::string_view protocol) {

@@ -8,6 +8,7 @@
 
 #include "absl/strings/ascii.h"
 #include "common/backup/fence.h"
+#include "common/pdclient/majority.h"
 #include "pd/http/forms.h"
 
 namespace flotilla::pd {
@@ -68,14 +69,10 @@ void Judge(const ClusterView& view, const PlacementRules& rules, const RegionInf
     return it != view.stores.end() && it->second.IsAlive(view.now);
   };
   size_t voters = 0;
-  size_t alive = 0;
-  for (const metapb::Peer& peer : region.meta.peers()) {
-    if (peer.role() == metapb::Learner) continue;
-    ++voters;
-    alive += is_alive(peer.store_id());
-  }
+  for (const metapb::Peer& peer : region.meta.peers()) voters += peer.role() != metapb::Learner;
   problems.leaderless += !region.HasLeader() || !is_alive(region.leader.store_id());
-  problems.without_majority += alive * 2 <= voters;
+  problems.without_majority += !HasMajority(
+      region.meta, [&](const metapb::Peer& peer) { return is_alive(peer.store_id()); });
   problems.thin += voters < VotersOf(rules.At(region.start()));
   problems.catching_up += !region.down_peers.empty() || !region.pending_peers.empty();
   problems.restoring +=

@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
+#include "common/pdclient/majority.h"
 #include "pd/schedule/placement/store_filter.h"
 
 namespace flotilla::pd {
@@ -16,8 +17,6 @@ namespace {
 int64_t Seconds(env::Duration duration) {
   return std::chrono::duration_cast<std::chrono::seconds>(duration).count();
 }
-
-bool IsVoter(const metapb::Peer& peer) { return peer.role() != metapb::Learner; }
 
 // A recovered PD begins without regions (docs/internals/recovery.md). Where one is missing it may
 // have a replica on any store.
@@ -74,14 +73,9 @@ bool IsSound(const ClusterView& view, const RegionInfo& region, const metapb::Pe
 
 bool HasMajorityWithout(const ClusterView& view, const RegionInfo& region,
                         absl::FunctionRef<bool(const metapb::Peer&)> is_out) {
-  int voters = 0;
-  int sound = 0;
-  for (const metapb::Peer& peer : region.meta.peers()) {
-    if (!IsVoter(peer)) continue;
-    ++voters;
-    if (!is_out(peer) && IsSound(view, region, peer)) ++sound;
-  }
-  return sound * 2 > voters;
+  return HasMajority(region.meta, [&](const metapb::Peer& peer) {
+    return !is_out(peer) && IsSound(view, region, peer);
+  });
 }
 
 absl::Status CheckIsSilent(const ClusterView& view, StoreId store) {

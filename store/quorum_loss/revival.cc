@@ -6,6 +6,7 @@
 #include "common/base/check.h"
 #include "common/base/status_macros.h"
 #include "common/multiraft/command_frame.h"
+#include "common/pdclient/majority.h"
 #include "store/operation/conf_change.h"
 #include "store/operation/erase.h"
 
@@ -18,14 +19,6 @@ constexpr uint64_t kPageBytes = 1 << 20;
 // The lost stores may have run on for a while in isolation, and have elected leaders in later
 // terms. If one of them returns, its terms must be outdated.
 constexpr uint64_t kTermLeap = 1000;
-
-bool IsMajority(const Region& region, const std::vector<PeerId>& voters,
-                const std::set<StoreId>& lost) {
-  const auto there = std::count_if(voters.begin(), voters.end(), [&](PeerId voter) {
-    return !lost.contains(StoreId(region.FindPeer(voter)->store_id()));
-  });
-  return static_cast<size_t>(there) * 2 > voters.size();
-}
 
 bool Removes(const raft::Entry& entry, PeerId peer) {
   if (entry.type != raft::EntryType::kConfChange) return false;
@@ -88,9 +81,9 @@ void AppendLoss(const RevivalOrder& order, Term term, Index last, raftlog::LogCh
 }  // namespace
 
 bool HasMajorityWithout(const Region& region, const std::set<StoreId>& lost) {
-  const raft::ConfState conf = region.conf_state();
-  return IsMajority(region, conf.voters, lost) &&
-         (conf.voters_outgoing.empty() || IsMajority(region, conf.voters_outgoing, lost));
+  return HasMajority(region.meta(), [&](const metapb::Peer& peer) {
+    return !lost.contains(StoreId(peer.store_id()));
+  });
 }
 
 absl::StatusOr<std::optional<Index>> FindOwnRemoval(const raftlog::LogEngine& log,

@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "common/base/log.h"
 #include "common/errors/region_error.h"
+#include "common/pdclient/majority.h"
 
 namespace flotilla::store {
 namespace {
@@ -71,20 +72,16 @@ absl::Status DiskRoom::TakeReserve(uint64_t bytes) {
 }
 
 std::optional<StoreId> DiskRoom::WhatStopsGrowth(const Region& region) const {
-  int voters = 0;
-  int full_voters = 0;
   std::optional<StoreId> full;
   const bool is_self_full = IsFull();
   MutexLock lock(mutex_);
-  for (const metapb::Peer& peer : region.meta().peers()) {
-    if (peer.role() == metapb::Learner) continue;
-    ++voters;
+  const auto has_room = [&](const metapb::Peer& peer) ABSL_NO_THREAD_SAFETY_ANALYSIS {
     const StoreId store(peer.store_id());
-    if (store == self_ ? !is_self_full : !full_.contains(store)) continue;
-    ++full_voters;
+    if (store == self_ ? !is_self_full : !full_.contains(store)) return true;
     full = store;
-  }
-  return (voters - full_voters) * 2 > voters ? std::nullopt : full;
+    return false;
+  };
+  return HasMajority(region.meta(), has_room) ? std::nullopt : full;
 }
 
 bool DiskRoom::Drops(const raft::MessageBody& body, const Region* region) const {

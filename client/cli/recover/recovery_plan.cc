@@ -7,6 +7,8 @@
 #include <tuple>
 #include <utility>
 
+#include "common/pdclient/majority.h"
+
 namespace flotilla::cli {
 namespace {
 
@@ -266,17 +268,8 @@ std::vector<KeyRange> FreeRanges::Within(const KeyRange& range) const {
 }
 
 bool HasMajorityWithout(const metapb::Region& region, const std::set<uint64_t>& lost) {
-  int voters[2] = {0, 0};  // Before and after the change of members that is under way.
-  int there[2] = {0, 0};
-  for (const metapb::Peer& peer : region.peers()) {
-    const bool votes[2] = {peer.role() == metapb::Voter || peer.role() == metapb::DemotingVoter,
-                           peer.role() == metapb::Voter || peer.role() == metapb::IncomingVoter};
-    for (int half = 0; half < 2; ++half) {
-      voters[half] += votes[half];
-      there[half] += votes[half] && !lost.contains(peer.store_id());
-    }
-  }
-  return there[0] * 2 > voters[0] && there[1] * 2 > voters[1];
+  return HasMajority(region,
+                     [&](const metapb::Peer& peer) { return !lost.contains(peer.store_id()); });
 }
 
 std::vector<KeyRange> RangesInDoubt(const std::vector<pdpb::Region>& regions,

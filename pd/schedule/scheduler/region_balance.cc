@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "common/pdclient/majority.h"
 #include "pd/schedule/placement/store_filter.h"
 #include "pd/schedule/scheduler/balance.h"
 #include "pd/schedule/scheduler/scheduler.h"
@@ -22,15 +23,10 @@ double Tolerance(const ScheduleView& view, const StoreRanking& ranking) {
 
 // A region refuses writes unless a majority of its voters has room.
 bool LacksRoom(const ScheduleView& view, const RegionInfo& region) {
-  int voters = 0;
-  int full = 0;
-  for (const metapb::Peer& peer : region.meta.peers()) {
-    if (peer.role() == metapb::Learner) continue;
-    ++voters;
+  return !HasMajority(region.meta, [&](const metapb::Peer& peer) {
     const StoreInfo* const store = view.Store(StoreId(peer.store_id()));
-    if (store != nullptr && store->IsFull()) ++full;
-  }
-  return 2 * full >= voters;
+    return store == nullptr || !store->IsFull();
+  });
 }
 
 std::optional<Operator> MoveFrom(const ScheduleView& view, const StoreRanking& ranking,
