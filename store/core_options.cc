@@ -31,6 +31,7 @@ multiraft::HostConfig HostConfigOf(const StoreConfig& config) {
   host.apply_workers = config.raft.apply_workers;
   host.tick_interval = config.raft.tick;
   host.election_timeout_ticks = config.raft.election_ticks;
+  host.monitors_health = true;
   host.heartbeat_ticks = config.raft.heartbeat_ticks;
   // Rounded up: 0 is never.
   host.hibernate_after_ticks = static_cast<uint32_t>(

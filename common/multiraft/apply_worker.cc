@@ -63,6 +63,7 @@ ApplyWorker::~ApplyWorker() {
 
 void ApplyWorker::Submit(ApplyRound round) {
   queued_bytes_.fetch_add(round.bytes, std::memory_order_relaxed);
+  progress_.open_rounds.fetch_add(1, std::memory_order_relaxed);
   inbox_.PushCompletion(std::move(round));
 }
 
@@ -74,6 +75,7 @@ bool ApplyWorker::RunOnce() {
     bytes += round.bytes;
   }
   WriteBatchOut();
+  progress_.open_rounds.fetch_sub(taken_.size(), std::memory_order_relaxed);
   taken_.clear();
   queued_bytes_.fetch_sub(bytes - held_bytes_, std::memory_order_relaxed);
   return false;
@@ -337,6 +339,7 @@ void ApplyWorker::WriteBatchOut() {
     Report(*group, std::nullopt);
   }
   dirty_.clear();
+  progress_.batches.fetch_add(1, std::memory_order_relaxed);
   SendReports();
 }
 

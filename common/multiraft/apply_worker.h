@@ -99,6 +99,9 @@ class ApplyWorker final : public env::Stage, private ApplyContext {
   void Submit(ApplyRound round);
   // Bytes of entries submitted and not applied yet. Thread-safe.
   uint64_t queued_bytes() const { return queued_bytes_.load(std::memory_order_relaxed); }
+  // Whether a round waits or runs, and the number of batches so far. Thread-safe.
+  bool has_work() const { return progress_.open_rounds.load(std::memory_order_relaxed) > 0; }
+  uint64_t batches() const { return progress_.batches.load(std::memory_order_relaxed); }
 
   std::string_view name() const override { return name_; }
   bool RunOnce() override;
@@ -171,6 +174,10 @@ class ApplyWorker final : public env::Stage, private ApplyContext {
   const ApplyDependencies deps_;
   env::Inbox<ApplyRound> inbox_;
   std::atomic<uint64_t> queued_bytes_{0};
+  struct {
+    std::atomic<uint64_t> open_rounds{0};
+    std::atomic<uint64_t> batches{0};
+  } progress_;
 
   std::vector<ApplyRound> taken_;
   uint64_t held_bytes_ = 0;  // The size of the entries in `held`, over all groups.

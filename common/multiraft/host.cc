@@ -48,7 +48,8 @@ class Host::Impl {
         flusher_(dependencies.kv_engine, config.truncate_interval, &metrics_),
         log_writer_(dependencies.log_engine, dependencies.clock, dependencies.fail_stop,
                     dependencies.metrics),
-        ticker_(config.tick_interval, dependencies.clock, &router_),
+        ticker_(config.tick_interval, dependencies.clock,
+                [this, transport = dependencies.transport] { Tick(*transport); }),
         queue_lengths_(std::in_place, dependencies.metrics,
                        [this](metrics::Samples& samples) { DescribeQueues(samples); }) {
     env::Scheduler* scheduler = dependencies.scheduler;
@@ -80,6 +81,7 @@ class Host::Impl {
           config.max_round_read_bytes, [inbox = &router_.worker(i)](raftlog::FetchedEntries read) {
             inbox->Push(std::move(read));
           });
+      environment.health.monitor = &health_;
       environment.flusher = &flusher_;
       environment.log_usage = &log_usage_;
       environment.disk = dependencies.disk;
@@ -119,6 +121,7 @@ class Host::Impl {
   }
   const Tenant& tenant() const { return *tenant_; }
   env::BatchGates& gates() { return gates_; }
+  HealthMonitor& health() { return health_; }
   HostMetrics& metrics() { return metrics_; }
   raftlog::LogWriter& log_writer() { return log_writer_; }
   const env::Clock& clock() const { return *clock_; }
@@ -134,6 +137,21 @@ class Host::Impl {
   }
 
  private:
+  void Tick(net::Transport& transport) {
+    HealthMonitor::Readings readings{.log = {log_writer_.queued_bytes() > 0, log_writer_.syncs()},
+                                     .fastest_sync = log_writer_.TakeFastestSync()};
+    for (int i = 0; i < router_.workers(); ++i) {
+      WorkerInbox& inbox = router_.worker(i);
+      readings.missed_raft_ticks = std::max(readings.missed_raft_ticks, inbox.missed_ticks());
+      inbox.PushTick();
+    }
+    if (!config_.monitors_health) return;
+    for (const auto& worker : apply_workers_)
+      readings.appliers.push_back({worker->has_work(), worker->batches()});
+    std::vector<net::Envelope> probes = health_.Tick(readings, clock_->Now());
+    if (!probes.empty()) transport.SendAll(probes);
+  }
+
   // Measured here, because a stalled stage would not report its own queue.
   void DescribeQueues(metrics::Samples& samples) {
     log_writer_.SlowScoreNow();  // It sets its gauge.
@@ -173,6 +191,7 @@ class Host::Impl {
   raftlog::LogEngine* const log_engine_;
   engine::KvEngine* const kv_engine_;
   HostMetrics metrics_;
+  HealthMonitor health_{&config_};
   env::SlowLog slow_log_;
   raftlog::LogUsage log_usage_;
   env::BatchGates gates_;
@@ -229,6 +248,7 @@ void Host::Read(RegionId region_id, ReadRequest request) {
 }
 
 void Host::Step(net::Envelope envelope) {
+  if (net::IsProbe(envelope)) return impl_->health().OnProbe(envelope, impl_->clock().Now());
   if (net::IsPulse(envelope))
     return impl_->OnPulse({envelope.from_store, envelope.hibernation.worker});
   WorkerInbox& inbox = impl_->WorkerOf(envelope.region_id);
@@ -265,6 +285,8 @@ void Host::ReportUnreachable(StoreId store_id) {
 }
 
 QueueLengths Host::Queues() const { return impl_->Queues(); }
+
+liveness::v1::ServerHealth Host::Health() const { return impl_->health().Report(); }
 
 double Host::SlowScore() { return impl_->log_writer().SlowScoreNow(); }
 

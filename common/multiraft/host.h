@@ -28,6 +28,7 @@
 #include "common/multiraft/state_machine.h"
 #include "common/net/transport.h"
 #include "common/raftlog/log_engine.h"
+#include "flotilla/liveness.pb.h"
 
 namespace flotilla::multiraft {
 
@@ -38,6 +39,8 @@ struct HostConfig {
   env::Duration tick_interval = std::chrono::milliseconds(100);
   uint32_t election_timeout_ticks = 10;
   uint32_t heartbeat_ticks = 3;
+  // It probes its partners, and its leaders resign without progress (health_monitor.h).
+  bool monitors_health = false;
   // A group hibernates (hibernation_keeper.h) after being idle this long, or as long as it was in
   // use; 0: never. After max_hibernation_ticks at the latest, each member checks that the others
   // are still alive.
@@ -204,6 +207,8 @@ class Host final : public Replicator {
   void ReportUnreachable(StoreId store_id);
   // How slow the log's disk is, from 1 to 100: see raftlog::SlowScore. Thread-safe.
   double SlowScore();
+  // It has no symptoms without HostConfig::monitors_health.
+  liveness::v1::ServerHealth Health() const;
   // Thread-safe. The numbers are not read at the same moment.
   QueueLengths Queues() const;
   void Inspect(RegionId region_id, absl::AnyInvocable<void(absl::StatusOr<GroupStatus>) &&> done);

@@ -152,6 +152,7 @@ void Peer::StartNode(const GroupSpec& spec) {
   env_->metrics->groups.Increment();
 
   delegate_->OnStart(this);
+  NamePartners();
   if (only_voter || (is_new && spec.campaign_at_start)) Campaign();
   Touch();
 }
@@ -259,6 +260,7 @@ void Peer::Step(net::Envelope envelope, bool overloaded) {
 }
 
 void Peer::Tick() {
+  if ((env_->pulses.now() + region_id_.value()) % HealthMonitor::kPartnerTicks == 0) NamePartners();
   if (hibernated()) {
     if (const auto awakening = hibernation_->TickHibernated()) return OnAwake(*awakening);
     if ((env_->pulses.now() + region_id_.value()) % env_->duty_ticks == 0) DoDuties();
@@ -343,6 +345,7 @@ void Peer::OnApplied(GroupApplied applied) {
     truncator_->OnEffect(event.index);
     delegate_->OnApplied(std::move(event.effect));
   }
+  if (!applied.events.empty()) NamePartners();
   applied_ = applied.at;
   HandOverBeforeLeavingJoint();
   node_->OnApplied(applied_.index);
@@ -375,18 +378,26 @@ void Peer::ReportSnapshot(PeerId to, bool succeeded) {
 void Peer::ReportUnreachable(StoreId store_id) {
   // A hibernated group finds out by itself whether one of its writes was lost.
   if (node_->role() != raft::Role::kLeader || hibernated()) return;
-  // Only the tenant maps peers to stores: it addresses an empty message to each peer.
   for (const auto& [peer, progress] : node_->Status().progress) {
-    if (peer == peer_id_) continue;
-    net::Envelope probe;
-    probe.region_id = region_id_;
-    probe.message.from = peer_id_;
-    probe.message.to = peer;
-    if (delegate_->AddressMessage(probe) && probe.to_store == store_id) {
-      node_->ReportUnreachable(peer);
-    }
+    if (peer != peer_id_ && StoreOf(peer) == store_id) node_->ReportUnreachable(peer);
   }
   Touch();
+}
+
+// Only the tenant maps peers to stores, so it is asked to address an empty message.
+StoreId Peer::StoreOf(PeerId peer) const {
+  net::Envelope envelope;
+  envelope.region_id = region_id_;
+  envelope.message = {.from = peer_id_, .to = peer, .term = {}, .body = raft::AppendResponse{}};
+  return delegate_->AddressMessage(envelope) ? envelope.to_store : StoreId();
+}
+
+void Peer::NamePartners() {
+  for (const PeerId voter : node_->conf_state().voters) {
+    const StoreId store = voter == peer_id_ ? StoreId() : StoreOf(voter);
+    if (store != StoreId() && store != env_->config->store_id)
+      env_->health.contacts.partners.insert(store);
+  }
 }
 
 ApplyRound& Peer::ApplyRoundOf() {

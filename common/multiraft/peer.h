@@ -95,6 +95,9 @@ class Peer final : public PeerHandle {
   void StartReads();
   // Periodic work, whether the group is hibernated or not.
   void DoDuties();
+  // Returns 0 if the store is not known.
+  StoreId StoreOf(PeerId peer) const;
+  void NamePartners();
   bool IsIdle() const;
   void Wake(bool notify_leader = true);
   void OnAwake(const Hibernation::Awakening& awakening);

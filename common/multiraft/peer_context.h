@@ -7,6 +7,7 @@
 #include <atomic>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <vector>
 
 #include "common/base/check.h"
@@ -14,6 +15,7 @@
 #include "common/env/clock.h"
 #include "common/env/log_window.h"
 #include "common/multiraft/apply_task.h"
+#include "common/multiraft/health_monitor.h"
 #include "common/multiraft/hibernation_keeper.h"
 #include "common/multiraft/host.h"
 #include "common/multiraft/host_metrics.h"
@@ -95,6 +97,11 @@ struct PeerEnvironment {
   uint64_t next_read_id = 0;
   Incarnation last_incarnation;
   PulseBook pulses;
+  struct {
+    HealthMonitor* monitor = nullptr;
+    Contacts contacts;
+    std::shared_ptr<const Handicap> handicap;  // As of this tick; null: none.
+  } health;
   // Hibernated peers do their periodic work once per this many ticks.
   uint32_t duty_ticks = 1;
   // The size of the entries committed since the last tick whose commit followers learn late.

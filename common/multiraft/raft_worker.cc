@@ -136,6 +136,8 @@ void RaftWorker::Handle(IndexRead& message) {
 
 void RaftWorker::Handle(Received& message) {
   const RegionId region_id = message.envelope.region_id;
+  if (std::holds_alternative<raft::AppendResponse>(message.envelope.message.body))
+    env_.health.contacts.answered_appends.insert(message.envelope.from_store);
   if (Peer* peer = Find(region_id)) {
     peer->Step(std::move(message.envelope), /*overloaded=*/IsBehind(2));
   } else if (stopping_.contains(region_id)) {
@@ -269,6 +271,8 @@ void RaftWorker::Handle(TickAll&) {
   env_.withheld_bytes = 0;
   // Followers catch up slowly even if other groups keep the apply queue long.
   if (env_.pulses.now() % env_.duty_ticks == 0) SendDelayedResponses();
+  env_.health.monitor->TakeContacts(env_.health.contacts);
+  env_.health.handicap = env_.health.monitor->handicap();
   TickInTurn();
   // The gauge is the sum over all workers.
   const auto cached = static_cast<double>(entry_cache_.bytes());

@@ -7,6 +7,7 @@
 #ifndef FLOTILLA_COMMON_MULTIRAFT_RAFT_WORKER_H_
 #define FLOTILLA_COMMON_MULTIRAFT_RAFT_WORKER_H_
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -120,14 +121,14 @@ class RaftWorker final : public env::Stage {
 // Thread: its own.
 class Ticker final : public env::Stage {
  public:
-  Ticker(env::Duration interval, const env::Clock* clock, const Router* router)
-      : interval_(interval), clock_(clock), router_(router) {}
+  Ticker(env::Duration interval, const env::Clock* clock, std::function<void()> tick)
+      : interval_(interval), clock_(clock), tick_(std::move(tick)) {}
 
   std::string_view name() const override { return "raft-ticker"; }
   bool RunOnce() override {
     const env::Instant now = clock_->Now();
     if (next_ && now >= *next_) {
-      for (int i = 0; i < router_->workers(); ++i) router_->worker(i).PushTick();
+      tick_();
       next_.reset();
     }
     if (!next_) next_ = now + interval_;
@@ -138,7 +139,7 @@ class Ticker final : public env::Stage {
  private:
   const env::Duration interval_;
   const env::Clock* const clock_;
-  const Router* const router_;
+  const std::function<void()> tick_;
   std::optional<env::Instant> next_;
 };
 

@@ -43,8 +43,10 @@ class WorkerInbox {
   }
   // At most one tick waits: a worker that is late does not count time twice.
   void PushTick() {
-    if (!tick_waits_.exchange(true)) inbox_.PushCompletion(TickAll{});
+    if (missed_ticks_.fetch_add(1) == 0) inbox_.PushCompletion(TickAll{});
   }
+  // The ticks since the worker last took its messages.
+  uint32_t missed_ticks() const { return missed_ticks_.load(std::memory_order_relaxed); }
 
   // Called when messages are not processed any more: requests that wait, and later ones, fail
   // because the host is stopping. All other messages are dropped.
@@ -58,7 +60,7 @@ class WorkerInbox {
     // kept, not exact.
     requests_.store(0, std::memory_order_relaxed);
     received_bytes_.store(0, std::memory_order_relaxed);
-    tick_waits_.store(false);
+    missed_ticks_.store(0);
     inbox_.TakeAll(out);
   }
 
@@ -75,7 +77,7 @@ class WorkerInbox {
   const uint64_t max_received_bytes_;
   std::atomic<size_t> requests_{0};
   std::atomic<uint64_t> received_bytes_{0};
-  std::atomic<bool> tick_waits_{false};
+  std::atomic<uint32_t> missed_ticks_{0};
   std::atomic<bool> is_closed_{false};
   env::Inbox<PeerMessage> inbox_;
 };

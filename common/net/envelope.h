@@ -3,6 +3,7 @@
 #define FLOTILLA_COMMON_NET_ENVELOPE_H_
 
 #include <cstdint>
+#include <utility>
 
 #include "common/base/bytes.h"
 #include "common/base/ids.h"
@@ -58,6 +59,17 @@ inline Envelope MakePulse(StoreId from, StoreId to, uint64_t worker) {
   return pulse;
 }
 inline bool IsPulse(const Envelope& envelope) { return envelope.region_id == RegionId(); }
+
+// A pulse that carries a liveness.v1.Probe. Its body only selects the connection.
+inline Envelope MakeProbe(StoreId from, StoreId to, Bytes probe, bool is_beside_entries = false) {
+  Envelope envelope = MakePulse(from, to, /*worker=*/0);
+  envelope.context = std::move(probe);
+  if (is_beside_entries) envelope.message.body = raft::AppendResponse{};
+  return envelope;
+}
+inline bool IsProbe(const Envelope& envelope) {
+  return IsPulse(envelope) && !envelope.context.empty();
+}
 
 }  // namespace flotilla::net
 

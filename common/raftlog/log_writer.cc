@@ -84,6 +84,7 @@ LogWriter::~LogWriter() = default;
 
 void LogWriter::Submit(LogWrite write) {
   for (const LogChange& change : write.changes) write.bytes += change.ByteSize();
+  write.submitted = clock_->Now();
   queued_bytes_.fetch_add(write.bytes, std::memory_order_relaxed);
   inbox_.PushCompletion(std::move(write));
 }
@@ -109,7 +110,7 @@ bool LogWriter::RunOnce() {
       ++last;
     } while (last < taken_.size() && bytes < kMaxBatchBytes);
     metrics_->batch_bytes.Observe(static_cast<double>(bytes));
-    WriteOut(first, last);
+    WriteOut(first, last, bytes);
     queued_bytes_.fetch_sub(bytes, std::memory_order_relaxed);
     first = last;
   }
@@ -117,7 +118,16 @@ bool LogWriter::RunOnce() {
   return true;
 }
 
-void LogWriter::WriteOut(size_t first, size_t last) {
+void LogWriter::OnSynced(env::Instant submitted, env::Instant end, uint64_t bytes) {
+  // A disk that writes 50 MB/s is busy, but not slow.
+  constexpr std::chrono::nanoseconds kPerByte{20};
+  syncs_.fetch_add(1, std::memory_order_relaxed);
+  const env::Instant began = std::max(submitted, std::exchange(last_sync_end_, end));
+  const env::Duration took = end - began - kPerByte * static_cast<int64_t>(bytes);
+  if (bytes > 0 && took < fastest_sync_.load()) fastest_sync_ = took;
+}
+
+void LogWriter::WriteOut(size_t first, size_t last, uint64_t bytes) {
   batch_.changes.clear();
   for (size_t i = first; i < last; ++i) {
     std::vector<LogChange>& changes = taken_[i].changes;
@@ -139,6 +149,7 @@ void LogWriter::WriteOut(size_t first, size_t last) {
     }
     const env::Instant end = clock_->Now();
     slow_score_.OnEnd(end);
+    OnSynced(taken_[first].submitted, end, bytes);
     metrics_->sync_seconds.Observe(env::Seconds(end - start));
     metrics_->batch_writes.Observe(static_cast<double>(last - first));
   }

@@ -67,8 +67,9 @@ struct LogWrite {
   // Runs on the writer's thread once `changes`, and all that was submitted before, are durable.
   // Must not block: it sends messages and pushes completions.
   absl::AnyInvocable<void() &&> on_durable;
-  // The size of `changes`; Submit fills it in.
+  // Submit fills in the size of `changes`, and the time.
   uint64_t bytes = 0;
+  env::Instant submitted = {};
 };
 
 class LogWriter final : public env::Stage {
@@ -91,6 +92,12 @@ class LogWriter final : public env::Stage {
   // Bytes submitted and not durable yet. Thread-safe.
   uint64_t queued_bytes() const { return queued_bytes_.load(std::memory_order_relaxed); }
 
+  // The number of synced writes so far. Thread-safe.
+  uint64_t syncs() const { return syncs_.load(std::memory_order_relaxed); }
+  // The time of the fastest one since the last call, less an allowance for its size. Without any it
+  // is Duration::max(). Thread-safe.
+  env::Duration TakeFastestSync() { return fastest_sync_.exchange(env::Duration::max()); }
+
   // How slow the disk is now: see SlowScore. Thread-safe.
   double SlowScoreNow();
 
@@ -100,7 +107,8 @@ class LogWriter final : public env::Stage {
  private:
   struct Metrics;
   // Writes taken_[first, last) with one sync and runs their callbacks.
-  void WriteOut(size_t first, size_t last);
+  void WriteOut(size_t first, size_t last, uint64_t bytes);
+  void OnSynced(env::Instant submitted, env::Instant end, uint64_t bytes);
 
   LogEngine* const engine_;
   const env::Clock* const clock_;
@@ -109,6 +117,9 @@ class LogWriter final : public env::Stage {
   SlowScore slow_score_;
   env::Inbox<LogWrite> inbox_;
   std::atomic<uint64_t> queued_bytes_{0};
+  std::atomic<uint64_t> syncs_{0};
+  std::atomic<env::Duration> fastest_sync_{env::Duration::max()};
+  env::Instant last_sync_end_;
   std::vector<LogWrite> taken_;
   LogBatch batch_;  // A member, so that its memory is reused.
   bool failed_ = false;

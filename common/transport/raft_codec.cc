@@ -311,7 +311,9 @@ void EncodeEnvelope(const net::Envelope& envelope, raft::v1::Envelope* out) {
 }
 
 void AddToBatch(const net::Envelope& envelope, raft::v1::EnvelopeBatch* out) {
-  if (net::IsPulse(envelope)) {
+  if (net::IsProbe(envelope)) {
+    out->add_probes()->assign(envelope.context.view());
+  } else if (net::IsPulse(envelope)) {
     out->add_pulses(envelope.hibernation.worker);
   } else {
     EncodeEnvelope(envelope, out->add_envelopes());

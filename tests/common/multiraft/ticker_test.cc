@@ -20,7 +20,9 @@ class TickerTest : public ::testing::Test {
 
   env::ManualClock clock_;
   Router router_{2, 10, 1000};
-  Ticker ticker_{milliseconds(100), &clock_, &router_};
+  Ticker ticker_{milliseconds(100), &clock_, [this] {
+                   for (int i = 0; i < router_.workers(); ++i) router_.worker(i).PushTick();
+                 }};
 };
 
 TEST_F(TickerTest, TicksEveryWorkerOnceAnInterval) {

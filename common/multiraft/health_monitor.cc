@@ -1,0 +1,223 @@
+#include "common/multiraft/health_monitor.h"
+
+#include <algorithm>
+#include <chrono>
+#include <functional>
+
+namespace flotilla::multiraft {
+namespace {
+
+// A successor's recent stalls are shorter than this host's by this factor. Under a common cause all
+// hosts stall in turn, and moving leaders would only add work.
+constexpr uint64_t kClearlyBetter = 4;
+// These two are counted in election timeouts.
+constexpr uint64_t kStallPeriod = 10;
+constexpr uint64_t kSyncMemory = 30;
+constexpr size_t kMinSyncSamples = 5;
+constexpr size_t kMaxSyncSamples = 7;
+// A link's delay is the third longest of its last round trips. That shows a steady loss of packets,
+// but not a single pause.
+constexpr size_t kRoundTrips = 40;
+constexpr size_t kIgnoredRoundTrips = 2;
+
+int64_t WholeMicros(env::Duration time) {
+  return std::chrono::duration_cast<std::chrono::microseconds>(time).count();
+}
+
+// More than half of the values are at least as large as the result.
+uint64_t LowerMedian(std::vector<uint64_t>& values) {
+  if (values.empty()) return 0;
+  const auto middle = values.begin() + (std::ssize(values) - 1) / 2;
+  std::nth_element(values.begin(), middle, values.end());
+  return *middle;
+}
+
+}  // namespace
+
+uint64_t HealthMonitor::Stall::Update(const StageState& now) {
+  ticks = last.has_work && now.has_work && now.steps == last.steps ? ticks + 1 : 0;
+  last = now;
+  return ticks;
+}
+
+// A link is compared with its own best time, because a distant zone is no fault.
+void HealthMonitor::Partner::AddRoundTrip(int64_t micros) {
+  fastest_us = std::min(fastest_us, micros);
+  round_trips_us.push_back(micros);
+  if (round_trips_us.size() > kRoundTrips) round_trips_us.pop_front();
+  if (round_trips_us.size() <= kIgnoredRoundTrips) return;
+  std::array<int64_t, kIgnoredRoundTrips + 1> longest = {};
+  std::partial_sort_copy(round_trips_us.begin(), round_trips_us.end(), longest.begin(),
+                         longest.end(), std::greater<>());
+  delay_ms = static_cast<uint64_t>(longest.back() - fastest_us) / 1000;
+}
+
+uint64_t HealthMonitor::MillisOf(uint64_t ticks) const {
+  return static_cast<uint64_t>(env::Millis(config_->tick_interval * static_cast<int64_t>(ticks)));
+}
+
+std::vector<net::Envelope> HealthMonitor::Tick(const Readings& readings, env::Instant now) {
+  MutexLock lock(mutex_);
+  ++tick_;
+  MeasureStalls(readings);
+  MeasureSyncs(readings.fastest_sync);
+  MeasureLinks();
+  handicap_ = FindHandicap();
+  if (tick_ % config_->heartbeat_ticks != 0) return {};
+  return MakeProbes(WholeMicros(now.time_since_epoch()));
+}
+
+void HealthMonitor::MeasureStalls(const Readings& readings) {
+  const uint64_t log = log_.Update(readings.log);
+  const uint64_t raft = readings.missed_raft_ticks;
+  uint64_t apply = 0;
+  appliers_.resize(readings.appliers.size());
+  for (size_t i = 0; i < appliers_.size(); ++i)
+    apply = std::max(apply, appliers_[i].Update(readings.appliers[i]));
+  auto& [present, previous] = longest_stalls_;
+  if (tick_ % (kStallPeriod * config_->election_timeout_ticks) == 0)
+    previous = std::exchange(present, 0);
+  present = std::max({present, log, apply, raft});
+  symptoms_.set_log_stall_ms(MillisOf(log));
+  symptoms_.set_apply_stall_ms(MillisOf(apply));
+  symptoms_.set_raft_stall_ms(MillisOf(raft));
+  symptoms_.set_recent_stall_ms(MillisOf(std::max(present, previous)));
+}
+
+void HealthMonitor::MeasureSyncs(env::Duration fastest) {
+  const uint64_t period = tick_ / config_->election_timeout_ticks;
+  if (fastest != env::Duration::max()) {
+    env::Duration& known = syncs_.try_emplace(period, fastest).first->second;
+    known = std::min(known, fastest);
+  }
+  if (syncs_.size() > kMaxSyncSamples ||
+      (!syncs_.empty() && syncs_.begin()->first + kSyncMemory < period)) {
+    syncs_.erase(syncs_.begin());
+  }
+  std::vector<uint64_t> micros;
+  micros.reserve(syncs_.size());
+  for (const auto& [when, time] : syncs_) micros.push_back(std::max<int64_t>(WholeMicros(time), 1));
+  symptoms_.set_sync_us(micros.size() < kMinSyncSamples ? 0 : LowerMedian(micros));
+}
+
+void HealthMonitor::MeasureLinks() {
+  std::erase_if(partners_, [tick = tick_](const auto& one) {
+    return std::max(one.second.shares_until, one.second.asks_until) < tick;
+  });
+  std::vector<uint64_t> delays;
+  std::vector<uint64_t> silences;
+  std::vector<uint64_t> blockages;
+  for (auto& [id, partner] : partners_) {
+    ++partner.silent_for;
+    partner.blocked_for = partner.alive_until >= tick_ ? partner.blocked_for + 1 : 0;
+    if (partner.alive_until == 0) continue;
+    delays.push_back(partner.delay_ms);
+    silences.push_back(partner.silent_for);
+    blockages.push_back(partner.blocked_for);
+  }
+  symptoms_.set_delay_ms(LowerMedian(delays));
+  symptoms_.set_silent_ms(MillisOf(LowerMedian(silences)));
+  symptoms_.set_blocked_ms(MillisOf(LowerMedian(blockages)));
+}
+
+std::shared_ptr<const Handicap> HealthMonitor::FindHandicap() const {
+  const uint64_t timeout = config_->election_timeout_ticks;
+  Handicap handicap;
+  // Applying may wait for a flush, so it gets more time.
+  if (symptoms_.apply_stall_ms() >= MillisOf(timeout * 5 / 2))
+    handicap.stall = "it applies no entries";
+  if (symptoms_.log_stall_ms() >= MillisOf(timeout)) handicap.stall = "its log does not sync";
+  uint64_t lasted_ms = std::max(symptoms_.log_stall_ms(), symptoms_.apply_stall_ms());
+  for (const auto& [id, partner] : partners_) {
+    if (partner.blocked_for <= 2 * timeout) continue;
+    handicap.blocked[id] = partner.blocked_for;
+    if (handicap.stall.empty()) lasted_ms = std::max(lasted_ms, MillisOf(partner.blocked_for));
+  }
+  if (handicap.stall.empty() && handicap.blocked.empty()) return nullptr;
+  for (const auto& [id, partner] : partners_) {
+    if (partner.alive_until >= tick_ && partner.symptoms.blocked_ms() < MillisOf(timeout) &&
+        partner.symptoms.recent_stall_ms() <= lasted_ms / kClearlyBetter) {
+      handicap.successors.insert(id);
+    }
+  }
+  return std::make_shared<const Handicap>(std::move(handicap));
+}
+
+std::vector<net::Envelope> HealthMonitor::MakeProbes(int64_t now_us) const {
+  liveness::v1::Probe probe;
+  probe.set_sent_us(now_us);
+  probe.set_is_beside_entries(tick_ / config_->heartbeat_ticks % 2 == 1);
+  *probe.mutable_symptoms() = symptoms_;
+  std::vector<net::Envelope> probes;
+  for (const auto& [id, partner] : partners_) {
+    const Lane& lane = partner.lanes[probe.is_beside_entries()];
+    probe.set_echo_us(lane.sent_us);
+    probe.set_held_us(now_us - lane.arrived_us);
+    probe.set_is_only_answer(partner.shares_until < tick_);
+    probes.push_back(net::MakeProbe(config_->store_id, id, Bytes(probe.SerializeAsString()),
+                                    probe.is_beside_entries()));
+  }
+  return probes;
+}
+
+void HealthMonitor::OnProbe(const net::Envelope& envelope, env::Instant now) {
+  liveness::v1::Probe probe;
+  const std::string_view bytes = envelope.context.view();
+  if (envelope.from_store == config_->store_id ||
+      !probe.ParseFromArray(bytes.data(), static_cast<int>(bytes.size())))
+    return;
+  const int64_t now_us = WholeMicros(now.time_since_epoch());
+  MutexLock lock(mutex_);
+  Partner& partner = partners_[envelope.from_store];
+  if (!probe.is_only_answer()) partner.asks_until = tick_ + kPartnerTicks;
+  partner.alive_until = tick_ + config_->election_timeout_ticks;
+  partner.symptoms = probe.symptoms();
+  Lane& lane = partner.lanes[probe.is_beside_entries()];
+  lane.sent_us = probe.sent_us();
+  lane.arrived_us = now_us;
+  // An echo from the future belongs to the clock that this machine had before a reboot.
+  if (probe.echo_us() <= lane.echo_us || probe.echo_us() > now_us) return;
+  const bool is_first = std::exchange(lane.echo_us, probe.echo_us()) == 0;
+  partner.silent_for = 0;
+  const int64_t elapsed_us = now_us - probe.echo_us();
+  if (probe.is_beside_entries()) {
+    partner.blocked_for = 0;
+  } else if (!is_first) {
+    // Entries would add the time of their queue, and the first echo may be for an earlier process.
+    partner.AddRoundTrip(elapsed_us - std::clamp<int64_t>(probe.held_us(), 0, elapsed_us));
+  }
+}
+
+void HealthMonitor::TakeContacts(Contacts& contacts) {
+  MutexLock lock(mutex_);
+  for (const StoreId id : contacts.partners) partners_[id].shares_until = tick_ + 2 * kPartnerTicks;
+  // On a narrow link a probe may wait for long behind entries that do arrive.
+  for (const StoreId id : contacts.answered_appends) {
+    if (const auto it = partners_.find(id); it != partners_.end()) it->second.blocked_for = 0;
+  }
+  contacts.partners.clear();
+  contacts.answered_appends.clear();
+}
+
+std::shared_ptr<const Handicap> HealthMonitor::handicap() const {
+  MutexLock lock(mutex_);
+  return handicap_;
+}
+
+liveness::v1::ServerHealth HealthMonitor::Report() const {
+  liveness::v1::ServerHealth health;
+  MutexLock lock(mutex_);
+  if (tick_ == 0) return health;
+  *health.mutable_symptoms() = symptoms_;
+  for (const auto& [id, partner] : partners_) {
+    liveness::v1::Link& link = *health.add_links();
+    link.set_to(id.value());
+    link.set_delay_ms(partner.delay_ms);
+    link.set_silent_ms(MillisOf(partner.silent_for));
+    link.set_blocked_ms(MillisOf(partner.blocked_for));
+    if (partner.alive_until >= tick_) *link.mutable_symptoms() = partner.symptoms;
+  }
+  return health;
+}
+
+}  // namespace flotilla::multiraft

@@ -1,0 +1,127 @@
+// Measures whether this host makes progress: its log, its threads, and its links to its partners,
+// which are the hosts that share a group with it. Partners exchange their figures in probes. So a
+// host can tell its own fault from a load that slows all of them, and needs no PD for that.
+//
+// Stalls are counted in ticks, so that a pause of the whole process does not look like one.
+//
+// Thread-safe.
+#ifndef FLOTILLA_COMMON_MULTIRAFT_HEALTH_MONITOR_H_
+#define FLOTILLA_COMMON_MULTIRAFT_HEALTH_MONITOR_H_
+
+#include <array>
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <memory>
+#include <set>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "absl/container/flat_hash_set.h"
+#include "common/base/mutex.h"
+#include "common/multiraft/host.h"
+#include "flotilla/liveness.pb.h"
+
+namespace flotilla::multiraft {
+
+// What keeps this host from serving as a leader.
+struct Handicap {
+  // Which of its stages has stopped, in words. Empty: none has.
+  std::string_view stall;
+  // For so many ticks these partners have been alive, but out of the reach of entries.
+  std::map<StoreId, uint64_t> blocked;
+  // The partners that are clearly better off.
+  std::set<StoreId> successors;
+};
+
+// What a raft worker has seen since its last tick.
+struct Contacts {
+  absl::flat_hash_set<StoreId> partners;
+  absl::flat_hash_set<StoreId> answered_appends;
+};
+
+class HealthMonitor {
+ public:
+  // Each group names its partners once in so many ticks.
+  static constexpr uint64_t kPartnerTicks = 50;
+
+  struct StageState {
+    bool has_work = false;
+    uint64_t steps = 0;
+  };
+  struct Readings {
+    StageState log;
+    std::vector<StageState> appliers = {};
+    uint32_t missed_raft_ticks = 0;
+    env::Duration fastest_sync = env::Duration::max();
+  };
+
+  // `config` must outlive it.
+  explicit HealthMonitor(const HostConfig* config) : config_(config) {}
+
+  // Returns the probes to send.
+  std::vector<net::Envelope> Tick(const Readings& readings, env::Instant now);
+  void OnProbe(const net::Envelope& envelope, env::Instant now);
+  // Empties `contacts`.
+  void TakeContacts(Contacts& contacts);
+
+  // Null: there is none.
+  std::shared_ptr<const Handicap> handicap() const;
+  liveness::v1::ServerHealth Report() const;
+
+ private:
+  struct Stall {
+    // Returns the ticks for which the stage has had work and made no step.
+    uint64_t Update(const StageState& now);
+
+    StageState last;
+    uint64_t ticks = 0;
+  };
+  // One of the two connections to a partner.
+  struct Lane {
+    // These describe the last probe that has arrived.
+    int64_t sent_us = 0;
+    int64_t arrived_us = 0;
+    int64_t echo_us = 0;
+  };
+  struct Partner {
+    void AddRoundTrip(int64_t micros);
+
+    std::array<Lane, 2> lanes;
+    // These are ticks.
+    uint64_t shares_until = 0;
+    uint64_t asks_until = 0;
+    uint64_t alive_until = 0;  // 0: it has never sent a probe, perhaps because it is too old.
+    uint64_t silent_for = 0;
+    uint64_t blocked_for = 0;
+    std::deque<int64_t> round_trips_us;
+    int64_t fastest_us = INT64_MAX;
+    uint64_t delay_ms = 0;
+    liveness::v1::Symptoms symptoms;
+  };
+
+  uint64_t MillisOf(uint64_t ticks) const;
+  void MeasureStalls(const Readings& readings) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void MeasureSyncs(env::Duration fastest) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void MeasureLinks() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  std::shared_ptr<const Handicap> FindHandicap() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  std::vector<net::Envelope> MakeProbes(int64_t now_us) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+
+  const HostConfig* const config_;
+  mutable Mutex mutex_;
+  uint64_t tick_ ABSL_GUARDED_BY(mutex_) = 0;
+  Stall log_ ABSL_GUARDED_BY(mutex_);
+  std::vector<Stall> appliers_ ABSL_GUARDED_BY(mutex_);
+  // The longest stalls of the present period and of the previous one.
+  std::array<uint64_t, 2> longest_stalls_ ABSL_GUARDED_BY(mutex_) = {};
+  // The fastest sync of each recent election timeout that had any, by the number of that timeout.
+  std::map<uint64_t, env::Duration> syncs_ ABSL_GUARDED_BY(mutex_);
+  std::map<StoreId, Partner> partners_ ABSL_GUARDED_BY(mutex_);
+  liveness::v1::Symptoms symptoms_ ABSL_GUARDED_BY(mutex_);
+  std::shared_ptr<const Handicap> handicap_ ABSL_GUARDED_BY(mutex_);
+};
+
+}  // namespace flotilla::multiraft
+
+#endif  // FLOTILLA_COMMON_MULTIRAFT_HEALTH_MONITOR_H_
