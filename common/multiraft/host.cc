@@ -109,6 +109,10 @@ class Host::Impl {
   }
 
   WorkerInbox& WorkerOf(RegionId region_id) { return router_.WorkerOf(region_id); }
+  bool IsStalled(RegionId region_id) {
+    return config_.monitors_health &&
+           WorkerOf(region_id).missed_ticks() > config_.election_timeout_ticks * 3 / 2;
+  }
   const Router& router() const { return router_; }
   // Any worker may have groups that rely on the pulse. If it is lost because an inbox is full,
   // heartbeats would have been lost too.
@@ -231,6 +235,8 @@ void Host::RemoveGroup(RegionId region_id, bool clear_log,
 
 void Host::Propose(RegionId region_id, Proposal proposal) {
   if (!proposal.callback) proposal.callback = [](const absl::StatusOr<Applied>&) {};
+  if (impl_->IsStalled(region_id)) [[unlikely]]
+    return std::move(proposal.callback)(impl_->tenant().Stalled(region_id));
   proposal.came = impl_->clock().Now();
   PeerMessage message = ProposeRequest{region_id, std::move(proposal)};
   if (impl_->WorkerOf(region_id).TryPushRequest(std::move(message))) return;
@@ -241,6 +247,8 @@ void Host::Propose(RegionId region_id, Proposal proposal) {
 env::BatchGates& Host::gates() { return impl_->gates(); }
 
 void Host::Read(RegionId region_id, ReadRequest request) {
+  if (impl_->IsStalled(region_id)) [[unlikely]]
+    return std::move(request.callback)(impl_->tenant().Stalled(region_id));
   PeerMessage message = IndexRead{region_id, std::move(request)};
   if (impl_->WorkerOf(region_id).TryPushRequest(std::move(message))) return;
   impl_->metrics().requests_busy.Increment();

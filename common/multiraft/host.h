@@ -107,6 +107,8 @@ class Tenant {
   virtual ~Tenant() = default;
   virtual absl::Status GroupNotFound(RegionId region_id) const = 0;
   virtual absl::Status Busy() const = 0;
+  // The group's raft worker has stood still for so long that another peer probably leads.
+  virtual absl::Status Stalled(RegionId /*region_id*/) const { return Busy(); }
   // The tenant may add the group and step the message again.
   virtual void OnMessageToUnknownGroup(net::Envelope envelope) = 0;
 };

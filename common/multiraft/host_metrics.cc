@@ -46,6 +46,9 @@ HostMetrics::HostMetrics(metrics::Registry& registry)
       readies(registry.AddCounter("flotilla_raft_readies_total", "Raft Ready batches processed")),
       elections_started(
           registry.AddCounter("flotilla_raft_elections_total", "Elections started by local peers")),
+      resignations(registry.AddCounter(
+          "flotilla_raft_resignations_total",
+          "Leaders that resigned because their disk, threads or links made no progress")),
       leaders(registry.AddGauge("flotilla_raft_leaders", "Raft groups led by this store")),
       groups(registry.AddGauge("flotilla_raft_groups", "Raft groups with a replica on this store")),
       groups_resting(registry.AddGauge("flotilla_raft_groups_resting", "Hibernated Raft groups")),

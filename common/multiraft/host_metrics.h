@@ -29,6 +29,7 @@ struct HostMetrics {
   metrics::Counter& rounds;
   metrics::Counter& readies;
   metrics::Counter& elections_started;
+  metrics::Counter& resignations;
   metrics::Gauge& leaders;
   metrics::Gauge& groups;
   metrics::Gauge& groups_resting;

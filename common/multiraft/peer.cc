@@ -261,6 +261,7 @@ void Peer::Step(net::Envelope envelope, bool overloaded) {
 
 void Peer::Tick() {
   if ((env_->pulses.now() + region_id_.value()) % HealthMonitor::kPartnerTicks == 0) NamePartners();
+  if (env_->health.handicap != nullptr) MaybeResign();
   if (hibernated()) {
     if (const auto awakening = hibernation_->TickHibernated()) return OnAwake(*awakening);
     if ((env_->pulses.now() + region_id_.value()) % env_->duty_ticks == 0) DoDuties();
@@ -271,6 +272,7 @@ void Peer::Tick() {
     hibernation_->TickLeader(lease_.TakeUsed(), /*is_ready=*/ready_term_ == node_->term());
   }
   const uint64_t round_before = node_->HeartbeatRound();
+  node_->SetReluctant(IsUnfit());
   node_->Tick();
   ticks_since_leader_ = std::min(ticks_since_leader_ + 1, env_->config->election_timeout_ticks);
   reads_.Tick(now);

@@ -125,6 +125,10 @@ class Peer final : public PeerHandle {
   bool DeclinesLeadership(const raft::Message& message);
   bool MayLeadSoon() const;
   absl::Status StartTransfer(PeerId target);
+  // Whether this host cannot serve the group, while a quorum of the other voters could.
+  bool IsUnfit() const;
+  void MaybeResign();
+  PeerId FittestSuccessor() const;
 
   // Constant after construction.
   const RegionId region_id_;
@@ -156,6 +160,12 @@ class Peer final : public PeerHandle {
   } writes_;
   // Ticks since a leader's last message; a peer that may have just answered one must not campaign.
   uint32_t ticks_since_leader_ = 0;
+  // The last time that this peer began to resign, and how often it has lately.
+  struct {
+    Term term;
+    uint64_t tick = 0;
+    uint32_t count = 0;
+  } resigned_;
   // As leader.
   struct {
     // Followers should know that this index is committed before the next heartbeat: a read waits

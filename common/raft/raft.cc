@@ -77,7 +77,8 @@ void Raft::Tick() {
 void Raft::TickElection() {
   ++election_elapsed_ticks_;
   const bool promotable = IsVoter(conf_, id()) && !log_.unstable().snapshot().has_value();
-  if (!promotable || election_elapsed_ticks_ < randomized_timeout_ticks_) return;
+  const uint32_t delay = is_reluctant_ ? config_.max_silence_ticks() : 0;
+  if (!promotable || election_elapsed_ticks_ < randomized_timeout_ticks_ + delay) return;
   election_elapsed_ticks_ = 0;
   Campaign();
 }

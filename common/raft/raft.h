@@ -44,6 +44,8 @@ class Raft {
   absl::Status Propose(std::vector<Entry> entries);
   absl::Status ReadIndex(ReadId read_id);
   void TransferLeadership(PeerId target);
+  void Resign(PeerId successor);
+  void SetReluctant(bool is_reluctant) { is_reluctant_ = is_reluctant; }
   void ForgetLeader();
   void TellCommit();
   void SendHeartbeats();
@@ -163,6 +165,7 @@ class Raft {
   // the quorum.
   uint32_t election_elapsed_ticks_ = 0;
   uint32_t randomized_timeout_ticks_ = 0;
+  bool is_reluctant_ = false;
   // Until this tick requests for votes are ignored (Config::vote_hold_off_ticks).
   uint64_t hold_off_until_tick_;
   uint64_t random_state_;

@@ -181,6 +181,12 @@ void Raft::SendTimeoutNow(PeerId target) {
   Send(target, TimeoutNow{});
 }
 
+void Raft::Resign(PeerId successor) {
+  if (!std::holds_alternative<LeaderRole>(role_)) return;
+  SendTimeoutNow(successor);
+  BecomeFollower(term_, PeerId(0));
+}
+
 void Raft::ForgetLeader() {
   FollowerRole* follower = AsFollower();
   // With lease-based reads the leader relies on our memory of its heartbeats.

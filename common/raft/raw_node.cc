@@ -108,6 +108,8 @@ absl::Status RawNode::ProposeConfChange(const ConfChange& change) {
 
 absl::Status RawNode::ReadIndex(ReadId read_id) { return raft_->ReadIndex(read_id); }
 void RawNode::TransferLeadership(PeerId target) { raft_->TransferLeadership(target); }
+void RawNode::Resign(PeerId successor) { raft_->Resign(successor); }
+void RawNode::SetReluctant(bool is_reluctant) { raft_->SetReluctant(is_reluctant); }
 void RawNode::ForgetLeader() { raft_->ForgetLeader(); }
 void RawNode::TellCommit() { raft_->TellCommit(); }
 void RawNode::SendHeartbeats() { raft_->SendHeartbeats(); }

@@ -172,6 +172,10 @@ class RawNode {
   absl::Status ReadIndex(ReadId read_id);
   // Moves leadership to `target` (thesis 3.10); aborted after an election timeout.
   void TransferLeadership(PeerId target);
+  // A leader steps down, and `successor` campaigns with the log that it has. Expire a lease first.
+  void Resign(PeerId successor);
+  // A reluctant node campaigns only after all others have had their turn.
+  void SetReluctant(bool is_reluctant);
   // A follower that knows that its leader is gone need not wait for the timeout to help to elect
   // another one. Not on leaders, nor with lease_based_reads.
   void ForgetLeader();

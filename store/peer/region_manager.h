@@ -15,6 +15,7 @@
 #include "common/base/mutex.h"
 #include "common/engine/kv_engine.h"
 #include "common/env/clock.h"
+#include "common/errors/region_error.h"
 #include "common/multiraft/host.h"
 #include "common/net/transport.h"
 #include "store/format/safe_points.h"
@@ -81,6 +82,7 @@ class RegionManager final : public multiraft::Tenant {
   // multiraft::Tenant.
   absl::Status GroupNotFound(RegionId region_id) const override;
   absl::Status Busy() const override;
+  absl::Status Stalled(RegionId id) const override { return errors::NotLeader(id, nullptr); }
   void OnMessageToUnknownGroup(net::Envelope envelope) override;
 
   RegionIndex& index() { return *deps_.index; }
