@@ -210,6 +210,7 @@ void ClusterApi::Ping(const liveness::v1::PingRequest& request,
                       liveness::v1::PingResponse* response, rpc::Done done) {
   const auto state = guard_->EnterBootstrapped(request.header(), response->mutable_header(), done);
   if (state == nullptr) return;
+  for (const uint64_t id : state->cluster.OnSymptoms(request)) response->add_missed_stores(id);
   state->cluster.OnPing(StoreId(request.store_id()));
   std::move(done)(absl::OkStatus());
 }

@@ -138,6 +138,7 @@ void StoreSteeringApi::GetStores(const steering::v1::GetStoresRequest& request,
       if (wanted) Fill(view, store, response->add_stores());
     }
   });
+  if (request.store_id() == 0) *response->mutable_health() = state->cluster.Health();
   if (request.store_id() != 0 && response->stores().empty()) {
     SetHeaderError(response->mutable_header(), pdpb::ENTRY_NOT_FOUND,
                    absl::StrCat("store ", request.store_id(), " does not exist"));

@@ -88,7 +88,8 @@ absl::Status Cluster::OnStoreHeartbeat(const pdpb::StoreStats& stats) {
     return absl::NotFoundError(absl::StrCat("invalid store ID ", stats.store_id(), ", not found"));
   }
   it->second.stats = stats;
-  it->second.is_slow = stats.slow_score() >= (it->second.is_slow ? kRecoveredScore : kSlowScore);
+  it->second.is_slow = !health_.HasSymptomsOf(it->first) &&
+                       stats.slow_score() >= (it->second.is_slow ? kRecoveredScore : kSlowScore);
   it->second.last_heartbeat = clock_->Now();
   it->second.last_heartbeat_wall_ms = clock_->WallMillis();
   return absl::OkStatus();
@@ -98,6 +99,27 @@ void Cluster::OnPing(StoreId id) {
   MutexLock lock(mutex_);
   const auto it = stores_.find(id);
   if (it != stores_.end()) it->second.last_ping = clock_->Now();
+}
+
+std::vector<uint64_t> Cluster::OnSymptoms(const liveness::v1::PingRequest& ping) {
+  MutexLock lock(mutex_);
+  if (!stores_.contains(StoreId(ping.store_id()))) return {};
+  health_.OnPing(ping);
+  for (const uint64_t id : ping.reached_stores()) {
+    const auto it = stores_.find(StoreId(id));
+    if (it != stores_.end()) it->second.reached_by_peer = clock_->Now();
+  }
+  return health_.missed_stores();
+}
+
+void Cluster::JudgeHealth(std::vector<HealthFinding> of_members) {
+  MutexLock lock(mutex_);
+  health_.Judge(stores_, clock_->Now(), std::move(of_members));
+}
+
+liveness::v1::HealthReport Cluster::Health() const {
+  MutexLock lock(mutex_);
+  return health_.report();
 }
 
 void Cluster::OnPurged(StoreId id, uint64_t version) {

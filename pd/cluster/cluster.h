@@ -17,12 +17,11 @@
 #include "absl/status/statusor.h"
 #include "common/base/mutex.h"
 #include "common/env/clock.h"
+#include "pd/cluster/health.h"
 #include "pd/cluster/region_tree.h"
 #include "pd/cluster/store_info.h"
 
 namespace flotilla::pd {
-
-using StoreMap = absl::btree_map<StoreId, StoreInfo>;
 
 // What schedulers and checkers decide by: pure functions of it.
 struct ClusterView {
@@ -55,6 +54,11 @@ class Cluster {
   absl::Status OnStoreHeartbeat(const pdpb::StoreStats& stats);
   // Ignored if the store is not registered.
   void OnPing(StoreId id);
+  // Takes what else a ping carries, and returns the stores that its sender is to look for.
+  std::vector<uint64_t> OnSymptoms(const liveness::v1::PingRequest& ping);
+  // See HealthJudge.
+  void JudgeHealth(std::vector<HealthFinding> of_members);
+  liveness::v1::HealthReport Health() const;
   // The store holds no keys of the keyspaces that were deleted up to this version.
   void OnPurged(StoreId id, uint64_t version);
   // 0 changes nothing: the store does not know it for a moment after a split or merge.
@@ -104,6 +108,7 @@ class Cluster {
   mutable Mutex mutex_;
   env::Duration store_down_after_ ABSL_GUARDED_BY(mutex_);
   StoreMap stores_ ABSL_GUARDED_BY(mutex_);
+  HealthJudge health_ ABSL_GUARDED_BY(mutex_);
   RegionTree regions_ ABSL_GUARDED_BY(mutex_);
   // Regions as they were before their splits, and when those were reported; the oldest first.
   std::deque<std::pair<RegionPtr, env::Instant>> split_ ABSL_GUARDED_BY(mutex_);

@@ -3,6 +3,7 @@
 #ifndef FLOTILLA_PD_CLUSTER_STORE_INFO_H_
 #define FLOTILLA_PD_CLUSTER_STORE_INFO_H_
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <optional>
@@ -89,8 +90,12 @@ struct StoreInfo {
   uint64_t purged_version = 0;
   // The last one that it reported (store_registry.proto); 0: none yet.
   uint64_t safe_ts = 0;
-  // Too slow to lead, by this and former heartbeats.
+  // Too slow to lead, by this and former heartbeats. Only for a store that reports no symptoms.
   bool is_slow = false;
+  // It must not lead, because it is or was much worse than its peers (health.h).
+  bool is_outlier = false;
+  // When another store last reached it while PD missed its pings.
+  std::optional<env::Instant> reached_by_peer;
 
   StoreId id() const { return StoreId(meta.id()); }
   // Empty: it has none of that name.
@@ -108,6 +113,9 @@ struct StoreInfo {
   // Zero if it does not ping: then only its heartbeats count.
   env::Duration PingAge(env::Instant now) const { return now - last_ping.value_or(now); }
   bool IsUnreachable(env::Instant now) const { return PingAge(now) >= kStoreUnreachableAfter; }
+  bool IsReachedByPeers(env::Instant now) const {
+    return reached_by_peer.has_value() && now - *reached_by_peer < kStoreUnreachableAfter;
+  }
   // Does it still serve its replicas? A draining store does.
   bool IsAlive(env::Instant now) const {
     return last_heartbeat.has_value() && SilentFor(now) < kStoreDisconnectedAfter &&
@@ -124,9 +132,12 @@ struct StoreInfo {
   }
   // Must its replicas be made elsewhere?
   bool IsLost(env::Instant now) const {
-    return meta.state() != metapb::Up || SilentFor(now) >= down_after;
+    return meta.state() != metapb::Up ||
+           std::min(SilentFor(now), now - reached_by_peer.value_or(known_since)) >= down_after;
   }
 };
+
+using StoreMap = absl::btree_map<StoreId, StoreInfo>;
 
 }  // namespace flotilla::pd
 

@@ -4,6 +4,7 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/ascii.h"
@@ -106,6 +107,18 @@ void DescribeRegions(const LeaderState& state, metrics::Samples& samples) {
   }
 }
 
+void DescribeHealth(const liveness::v1::HealthReport& report, metrics::Samples& samples) {
+  constexpr char kName[] = "flotilla_pd_health_findings";
+  constexpr char kHelp[] =
+      "Findings of PD's health report, by server and cause; 0 without labels if there is none";
+  std::map<std::pair<std::string, std::string>, int> counts;
+  for (const HealthFinding& finding : report.findings())
+    ++counts[{finding.server(), finding.cause()}];
+  if (counts.empty()) samples.AddGauge(kName, kHelp, 0);
+  for (const auto& [key, count] : counts)
+    samples.AddGauge(kName, kHelp, count, {{"server", key.first}, {"cause", key.second}});
+}
+
 void DescribeOperators(const OperatorController& operators, metrics::Samples& samples) {
   std::array<int, kOperatorKinds> running{};
   for (const OperatorRecord& record : operators.Running()) {
@@ -135,6 +148,7 @@ void DescribeCluster(const LeaderState& state, metrics::Samples& samples) {
     DescribeStores(view, state.operators.Remaining(view), samples);
   });
   DescribeRegions(state, samples);
+  DescribeHealth(state.cluster.Health(), samples);
   samples.AddGauge("flotilla_pd_gc_lag_seconds",
                    "Time beyond the retention for which old versions are kept; without automatic "
                    "GC, the time for which a round or a store has been stuck",

@@ -135,6 +135,7 @@ bool Leadership::RunOnce() {
     // A leader without a lease may be deposed already: it must not schedule anything.
     if (StillLeads(*state_)) {
       state_->directive_source.FollowTime();
+      state_->cluster.JudgeHealth(members_.judge());
       state_->coordinator->Tick();
       version_keeper_.Tick(state_);
       gc_driver_.Tick(state_);
@@ -151,7 +152,7 @@ void Leadership::HandOnIfSilent(env::Instant now) {
   } else if (now >= hand_on_at_) {
     LOG_WARN("PD leader: no lease in term {}, transferring leadership", state_->term);
     hand_on_at_ = now + kHandOnInterval;
-    hand_on_();
+    members_.hand_on();
   }
 }
 

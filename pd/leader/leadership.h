@@ -68,6 +68,16 @@ struct LeadershipOptions {
   uint64_t id_reservation = kIdReservation;
 };
 
+// Both return at once.
+struct MemberActions {
+  // Asks another member to lead.
+  absl::AnyInvocable<void()> hand_on;
+  // Returns the outliers among the members, and hands on if this one is among them.
+  absl::AnyInvocable<std::vector<HealthFinding>()> judge = [] {
+    return std::vector<HealthFinding>();
+  };
+};
+
 class Leadership final : public env::Stage {
  public:
   // `clock`, `store` and the lease's writer must outlive it.
@@ -76,8 +86,8 @@ class Leadership final : public env::Stage {
   ~Leadership() override;
 
   void SetWaker(env::Waker* waker) { inbox_.SetWaker(waker); }
-  // Asks another member to lead; returns at once. Before anything else.
-  void SetHandOn(absl::AnyInvocable<void()> hand_on) { hand_on_ = std::move(hand_on); }
+  // Before anything else.
+  void SetMembers(MemberActions members) { members_ = std::move(members); }
 
   // --- From the raft worker ---------------------------------------------------------------------
   void OnLeaderReady(Term term);
@@ -133,7 +143,7 @@ class Leadership final : public env::Stage {
   std::shared_ptr<LeaderState> state_;
   std::optional<env::Instant> next_run_;
   env::Instant hand_on_at_;  // Leadership is transferred if there is no lease by then.
-  absl::AnyInvocable<void()> hand_on_;
+  MemberActions members_;
   VersionKeeper version_keeper_;
   GcDriver gc_driver_;
 

@@ -1,6 +1,8 @@
 #include "pd/member/replica.h"
 
 #include <algorithm>
+#include <iterator>
+#include <map>
 #include <utility>
 #include <vector>
 
@@ -56,7 +58,8 @@ Replica::Replica(const ReplicaOptions& options, ReplicaDependencies dependencies
       deps_.clock, deps_.random.Fork("leadership"),
       LeadershipOptions{options.schedule, options.tso_window_ms, options.id_reservation},
       store_.get(), lease_);
-  leadership_->SetHandOn([this] { TransferLeadershipAway(); });
+  leadership_->SetMembers(
+      {[this] { TransferLeadershipAway(); }, [this] { return JudgeMembers(); }});
   leadership_->SetWaker(deps_.scheduler->Add(leadership_.get()));
 }
 
@@ -137,6 +140,33 @@ void Replica::TransferLeadershipAway() {
       if (!started.ok()) LOG_WARN("PD leader: leadership transfer failed: {}", started.ToString());
     });
   });
+}
+
+std::vector<HealthFinding> Replica::JudgeMembers() {
+  constexpr env::Duration kHandOverInterval = std::chrono::seconds(5);
+  const liveness::v1::ServerHealth health = host_->Health();
+  const uint64_t self = members_.self().id.value();
+  std::map<uint64_t, const liveness::v1::Symptoms*> servers = {{self, &health.symptoms()}};
+  for (const liveness::v1::Link& link : health.links()) {
+    if (link.has_symptoms()) servers[link.to()] = &link.symptoms();
+  }
+  std::vector<HealthFinding> findings;
+  const std::map<uint64_t, Ailment> outliers = FindOutliers(servers);
+  for (const auto& [id, ailment] : outliers) {
+    servers.erase(id);
+    const std::optional<Member> member = members_.Find(PeerId(id));
+    if (!member.has_value()) continue;
+    findings.push_back(ailment.Of("PD member " + member->name, member->address));
+  }
+  const env::Instant now = deps_.clock->Now();
+  if (!outliers.contains(self) || now < next_hand_over_) return findings;
+  next_hand_over_ = now + kHandOverInterval;
+  LOG_WARN("PD leader: handing over, because this member {}", outliers.at(self).text);
+  // One of them may decline, so they are asked in turn.
+  const auto successor =
+      std::next(servers.begin(), now.time_since_epoch() / kHandOverInterval % std::ssize(servers));
+  host_->TransferLeadership(kMetaGroup, PeerId(successor->first), nullptr);
+  return findings;
 }
 
 absl::Status Replica::GroupNotFound(RegionId region_id) const {

@@ -7,6 +7,7 @@
 
 #include <functional>
 #include <memory>
+#include <vector>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
@@ -96,10 +97,13 @@ class Replica final : public multiraft::Tenant {
   // Finishes an interrupted installation, or makes the first state.
   absl::Status PrepareState(bool joins);
   absl::Status MakeFirstState();
+  // On the leadership's thread; see MemberActions.
+  std::vector<HealthFinding> JudgeMembers();
 
   const ReplicaDependencies deps_;
   Members members_;
   KeyHistory keys_;
+  env::Instant next_hand_over_;
   const std::shared_ptr<multiraft::LeaderLease> lease_ = std::make_shared<multiraft::LeaderLease>();
   // Destroyed in reverse: the host, whose threads call the other two, first.
   std::unique_ptr<RaftMetaStore> store_;

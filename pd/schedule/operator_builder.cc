@@ -115,13 +115,13 @@ WantedPeers PeersOf(const RegionInfo& region) {
 }
 
 StoreId PickNextLeader(const ScheduleView& view, const RegionInfo& region,
-                       const absl::btree_set<StoreId>& excluded) {
+                       const absl::btree_set<StoreId>& excluded, LeaderRules rules) {
   StoreId best;
   // A full one only if there is no other.
   std::pair<bool, double> best_score;
   for (const metapb::Peer& peer : region.meta.peers()) {
     const StoreId store(peer.store_id());
-    if (excluded.contains(store) || !MayLead(view, region, peer)) continue;
+    if (excluded.contains(store) || !MayLead(view, region, peer, rules)) continue;
     const StoreInfo& info = *view.Store(store);
     const std::pair score(info.IsFull(), LeaderScore(view, info));
     if (best != StoreId() && score >= best_score) continue;

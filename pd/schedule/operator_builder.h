@@ -12,6 +12,7 @@
 #include "absl/container/btree_map.h"
 #include "absl/status/statusor.h"
 #include "pd/schedule/operator.h"
+#include "pd/schedule/placement/store_filter.h"
 #include "pd/schedule/schedule_view.h"
 
 namespace flotilla::pd {
@@ -31,7 +32,8 @@ absl::StatusOr<std::vector<OpStep>> PlanPeers(const ScheduleView& view, const Re
 // Picks the next leader: the voter that may lead, is not in `excluded`, and whose store has the
 // fewest leaders. 0: there is none.
 StoreId PickNextLeader(const ScheduleView& view, const RegionInfo& region,
-                       const absl::btree_set<StoreId>& excluded);
+                       const absl::btree_set<StoreId>& excluded,
+                       LeaderRules rules = LeaderRules::kFollow);
 
 // How a region is merged into a neighbour: its replicas join the neighbour's on their stores, and
 // then the neighbour absorbs it.

@@ -85,6 +85,10 @@ absl::Status CheckIsSilent(const ClusterView& view, StoreId store) {
   }
   const StoreInfo& info = it->second;
   if (info.meta.physically_destroyed()) return absl::OkStatus();
+  if (info.IsReachedByPeers(view.now)) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        "store ", store.value(), " still runs, and other stores reach it: stop it first"));
+  }
   if (info.SilentFor(view.now) >= kStoreDisconnectedAfter) return absl::OkStatus();
   const std::string heard =
       info.last_heartbeat.has_value()

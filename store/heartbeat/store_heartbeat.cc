@@ -18,6 +18,26 @@ absl::Status Superseded(const PositionReport::Start& start, uint64_t by) {
       start.generation, ": another process runs with a copy of its data directory"));
 }
 
+// A ping has a bounded size, however many partners the store has.
+void AddHealth(liveness::v1::ServerHealth health, const std::set<uint64_t>& missed_stores,
+               liveness::v1::PingRequest& ping) {
+  constexpr int kMaxLinks = 8;
+  constexpr uint64_t kNotableSilenceMs = 2000;
+  constexpr uint64_t kNotableDelayMs = 50;
+  if (!health.has_symptoms()) return;
+  *ping.mutable_health()->mutable_symptoms() = health.symptoms();
+  for (liveness::v1::Link& link : *health.mutable_links()) {
+    const bool is_broken = std::max(link.silent_ms(), link.blocked_ms()) >= kNotableSilenceMs;
+    if (missed_stores.contains(link.to())) {
+      if (link.has_symptoms() && !is_broken) ping.add_reached_stores(link.to());
+    } else if ((is_broken || link.delay_ms() >= kNotableDelayMs) &&
+               ping.health().links_size() < kMaxLinks) {
+      link.clear_symptoms();
+      *ping.mutable_health()->add_links() = link;
+    }
+  }
+}
+
 }  // namespace
 
 StoreHeartbeat::StoreHeartbeat(StoreId store_id, const RegionIndex* index, pdclient::PdClient* pd,
@@ -29,9 +49,9 @@ StoreHeartbeat::StoreHeartbeat(StoreId store_id, const RegionIndex* index, pdcli
       clock_(clock),
       disk_usage_(std::move(disk_usage)),
       options_(std::move(options)),
-      started_seconds_(clock->WallMillis() / 1000),
+      started_ms_(clock->WallMillis()),
       next_(clock->Now()),
-      sent_seconds_(started_seconds_) {}
+      sent_seconds_(started_ms_ / 1000) {}
 
 void StoreHeartbeat::SendNow() {
   is_due_ = true;
@@ -53,13 +73,23 @@ bool StoreHeartbeat::RunOnce() {
 void StoreHeartbeat::Ping() {
   using liveness::v1::PingRequest;
   using liveness::v1::PingResponse;
-  if (is_pinging_->exchange(true)) return;
   PingRequest request;
+  {
+    MutexLock lock(pings_->mutex);
+    if (std::exchange(pings_->is_open, true)) return;
+    if (options_.health) AddHealth(options_.health(), pings_->missed_stores, request);
+  }
+  request.set_started_at_ms(started_ms_);
   request.set_store_id(store_id_.value());
   // Errors are not logged: an older PD lacks the call, and the heartbeat reports any other cause.
   pd_->CallMethod<PingRequest, PingResponse>(
       "flotilla.liveness.v1.Liveness/Ping", std::move(request),
-      [is_pinging = is_pinging_](const absl::StatusOr<PingResponse>&) { *is_pinging = false; });
+      [pings = pings_](const absl::StatusOr<PingResponse>& response) {
+        MutexLock lock(pings->mutex);
+        pings->is_open = false;
+        if (!response.ok()) return;
+        pings->missed_stores = {response->missed_stores().begin(), response->missed_stores().end()};
+      });
 }
 
 void StoreHeartbeat::Send() {
@@ -77,7 +107,7 @@ void StoreHeartbeat::Send() {
   pdpb::StoreStats stats;
   stats.set_store_id(store_id_.value());
   stats.set_region_count(regions);
-  stats.set_start_time(static_cast<uint32_t>(started_seconds_));
+  stats.set_start_time(static_cast<uint32_t>(started_ms_ / 1000));
   stats.set_bytes_written(Since(totals.bytes_written(), sent_.bytes_written()));
   stats.set_keys_written(Since(totals.keys_written(), sent_.keys_written()));
   stats.set_bytes_read(Since(totals.bytes_read(), sent_.bytes_read()));

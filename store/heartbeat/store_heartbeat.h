@@ -8,15 +8,18 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string_view>
 
 #include "absl/functional/any_invocable.h"
+#include "common/base/mutex.h"
 #include "common/env/clock.h"
 #include "common/env/fail_stop.h"
 #include "common/env/stage.h"
 #include "common/metrics/registry.h"
 #include "common/pdclient/pd_client.h"
 #include "common/raftlog/log_engine.h"
+#include "flotilla/liveness.pb.h"
 #include "store/heartbeat/pd_poller.h"
 #include "store/region/region_index.h"
 
@@ -38,6 +41,8 @@ struct StoreHeartbeatOptions {
   bool pings = false;
   // May be empty.
   OnStoreRemoved on_removed = nullptr;
+  // Pings carry its result. May be empty.
+  std::function<liveness::v1::ServerHealth()> health = nullptr;
 };
 
 // The stage that sends this store's heartbeats to PD.
@@ -62,6 +67,12 @@ class StoreHeartbeat final : public env::Stage {
   }
 
  private:
+  struct Pings {
+    Mutex mutex;
+    bool is_open ABSL_GUARDED_BY(mutex) = false;
+    std::set<uint64_t> missed_stores ABSL_GUARDED_BY(mutex);
+  };
+
   void Send();
   void Ping();
 
@@ -71,13 +82,13 @@ class StoreHeartbeat final : public env::Stage {
   const env::Clock* const clock_;
   const DiskUsage disk_usage_;
   const StoreHeartbeatOptions options_;
-  const int64_t started_seconds_;
+  const int64_t started_ms_;
   env::Waker* waker_ = nullptr;
   std::atomic<bool> is_due_{false};
   env::Instant next_;
   env::Instant next_ping_{};
   // Shared with the callback, which may outlive the stage.
-  const std::shared_ptr<std::atomic<bool>> is_pinging_ = std::make_shared<std::atomic<bool>>(false);
+  const std::shared_ptr<Pings> pings_ = std::make_shared<Pings>();
   int64_t sent_seconds_;
   // Totals of all regions as of the last heartbeat.
   pdpb::StoreStats sent_;

@@ -76,6 +76,7 @@ std::string_view WhyNoReplica(const ScheduleView& view, const StoreInfo& store,
 std::string_view WhyNoLeader(const ScheduleView& view, const StoreInfo& store) {
   if (const std::string_view why = WhyNothing(view, store); !why.empty()) return why;
   // For a replica it is still better than none.
+  if (store.is_outlier) return "an outlier in health";
   if (store.is_slow) return "slow";
   return store.settings.leader_weight <= 0 ? "of weight 0" : "";
 }
@@ -85,12 +86,13 @@ bool Matches(const StoreInfo& store, const steering::v1::PlacementRule& rule) {
                      [&store](const auto& constraint) { return Satisfies(store, constraint); });
 }
 
-bool MayLead(const ScheduleView& view, const RegionInfo& region, const metapb::Peer& peer) {
+bool MayLead(const ScheduleView& view, const RegionInfo& region, const metapb::Peer& peer,
+             LeaderRules rules) {
   const PeerId id(peer.id());
   const StoreInfo* const store = view.Store(StoreId(peer.store_id()));
   return store != nullptr && peer.role() == metapb::Voter && !region.IsPending(id) &&
          !region.IsDown(id) && WhyNoLeader(view, *store).empty() &&
-         RulesLetLead(view, region, *store);
+         (rules == LeaderRules::kIgnore || RulesLetLead(view, region, *store));
 }
 
 bool IsLeftForFull(const StoreInfo& from, const StoreInfo& to) {

@@ -20,9 +20,12 @@ std::string_view WhyNoReplica(const ScheduleView& view, const StoreInfo& store,
                               uint64_t region_bytes);
 std::string_view WhyNoLeader(const ScheduleView& view, const StoreInfo& store);
 
+enum class LeaderRules { kFollow, kIgnore };
+
 // May a peer of this region lead? A voter that is neither down nor catching up, on a store that may
 // get leaders, where the placement rules allow one.
-bool MayLead(const ScheduleView& view, const RegionInfo& region, const metapb::Peer& peer);
+bool MayLead(const ScheduleView& view, const RegionInfo& region, const metapb::Peer& peer,
+             LeaderRules rules = LeaderRules::kFollow);
 
 // Is `to` full, and `from` not? A leader on a full store refuses writes that add data, and its
 // snapshots wait for the disk's reserve: none is moved there to make stores more alike.

@@ -1,4 +1,4 @@
-// Moves leaders away from stores that should not lead: that stop, are being removed, answer slowly,
+// Moves leaders away from stores that should not lead: that stop, are being removed, are unhealthy,
 // or have a leader weight of 0.
 #include <algorithm>
 
@@ -19,6 +19,7 @@ std::string_view WhyEvicted(const StoreInfo& store, size_t slow_count, size_t st
   if (store.stats.is_stopping()) return "stopping";
   if (store.IsRemoving()) return "being removed";
   if (store.settings.leader_weight <= 0) return "of leader weight 0";
+  if (store.is_outlier) return "an outlier in health";
   // If many stores are slow, the cause lies elsewhere.
   if (store.is_slow && slow_count * 3 <= store_count) return "slow";
   return store.IsFull() ? kFull : "";
@@ -48,7 +49,9 @@ Decision EvictLeaders(const ScheduleView& view, env::Random& random) {
     for (size_t i = 0; i < std::min(led.size(), kRegionsTried); ++i) {
       const RegionPtr region = view.cluster.regions.Find(led.at((start + i) % led.size()));
       if (region->IsJoint() || view.is_busy(region->id())) continue;
-      const StoreId next = PickNextLeader(view, *region, {id});
+      StoreId next = PickNextLeader(view, *region, {id});
+      if (next == StoreId() && store.is_outlier)
+        next = PickNextLeader(view, *region, {id}, LeaderRules::kIgnore);
       if (next == StoreId() || !view.HasTransferRoom(next)) continue;
       if (why == kFull && view.Store(next)->IsFull()) continue;
       Operator op =

@@ -1,0 +1,257 @@
+#include "pd/cluster/health.h"
+
+#include <spdlog/fmt/fmt.h>
+
+#include <algorithm>
+#include <optional>
+#include <set>
+#include <utility>
+
+#include "common/base/log.h"
+
+namespace flotilla::pd {
+namespace {
+
+using liveness::v1::Symptoms;
+
+// An outlier's figure is so many times that of most others.
+constexpr uint64_t kOutlierFactor = 4;
+// What stands still for so long has failed.
+constexpr uint64_t kFailureMs = 3000;
+constexpr uint64_t kSlowLinkMs = 100;
+constexpr uint64_t kSlowSyncUs = 20'000;
+
+struct Measure {
+  const char* cause;
+  uint64_t (Symptoms::*own)() const;
+  // The figure of the others that it is compared with.
+  uint64_t (Symptoms::*usual)() const;
+  // Smaller figures do no harm.
+  uint64_t least;
+  bool is_standstill;
+  // Its arguments are the two figures, divided by 1,000.
+  const char* text;
+};
+
+// The gravest comes first.
+constexpr Measure kMeasures[] = {
+    {"log_stalled", &Symptoms::log_stall_ms, &Symptoms::recent_stall_ms, 1000, true,
+     "has not synced its Raft log for {:.0f} s"},
+    {"apply_stalled", &Symptoms::apply_stall_ms, &Symptoms::recent_stall_ms, 2500, true,
+     "has not applied its entries for {:.0f} s"},
+    {"raft_stalled", &Symptoms::raft_stall_ms, &Symptoms::recent_stall_ms, 2500, true,
+     "has a Raft thread that has not run for {:.0f} s"},
+    {"cut_off", &Symptoms::silent_ms, &Symptoms::silent_ms, kFailureMs, true,
+     "has not reached most of its peers for {:.0f} s"},
+    {"entries_blocked", &Symptoms::blocked_ms, &Symptoms::blocked_ms, kFailureMs, true,
+     "has exchanged heartbeats but no entries with most of its peers for {:.0f} s"},
+    {"slow_disk", &Symptoms::sync_us, &Symptoms::sync_us, kSlowSyncUs, false,
+     "takes {:.0f} ms to sync its Raft log, while its peers take {:.1f} ms"},
+    {"slow_network", &Symptoms::delay_ms, &Symptoms::delay_ms, kSlowLinkMs, false,
+     "has a slow or lossy network: round trips to most of its peers are {:.1f} s late"},
+};
+
+size_t MinorityOf(size_t servers) { return servers == 0 ? 0 : (servers - 1) / 2; }
+
+bool IsInService(const StoreInfo& store) {
+  return !store.IsTombstone() && !store.meta.physically_destroyed();
+}
+
+size_t MinorityOf(const StoreMap& stores) {
+  size_t count = 0;
+  for (const auto& [id, store] : stores) count += IsInService(store);
+  return MinorityOf(count);
+}
+
+HealthFinding FindingOf(const StoreInfo& store, const Ailment& ailment) {
+  HealthFinding finding = ailment.Of(fmt::format("store {}", store.id()), store.meta.address());
+  finding.set_store_id(store.meta.id());
+  return finding;
+}
+
+// Both ends must complain, because one of them may only have restarted.
+std::optional<Ailment> AilmentOfLink(const liveness::v1::Link& there,
+                                     const liveness::v1::Link& back, uint64_t usual_delay_ms) {
+  if (std::min(there.silent_ms(), back.silent_ms()) >= kFailureMs)
+    return Ailment{"link_cut", fmt::format("and store {} do not reach each other", there.to()),
+                   true};
+  if (std::min(there.blocked_ms(), back.blocked_ms()) >= kFailureMs) {
+    return Ailment{"link_blocked",
+                   fmt::format("and store {} exchange heartbeats but no entries", there.to()),
+                   true};
+  }
+  const uint64_t delay_ms = std::min(there.delay_ms(), back.delay_ms());
+  if (delay_ms < kSlowLinkMs || delay_ms / kOutlierFactor < usual_delay_ms) return std::nullopt;
+  return Ailment{"link_slow",
+                 fmt::format("has a slow or lossy link to store {}: round trips are {} ms late",
+                             there.to(), delay_ms)};
+}
+
+}  // namespace
+
+HealthFinding Ailment::Of(const std::string& server, const std::string& address) const {
+  HealthFinding finding;
+  finding.set_server(server);
+  finding.set_cause(cause);
+  finding.set_text(fmt::format("{} at {} {}", server, address, text));
+  finding.set_is_failure(is_failure);
+  return finding;
+}
+
+std::map<uint64_t, Ailment> FindOutliers(const std::map<uint64_t, const Symptoms*>& servers) {
+  std::map<uint64_t, Ailment> outliers;
+  for (const Measure& measure : kMeasures) {
+    std::vector<uint64_t> figures;
+    figures.reserve(servers.size());
+    for (const auto& [id, symptoms] : servers) figures.push_back((symptoms->*measure.usual)());
+    // A server that does not write has no fast disk to show.
+    if (measure.usual == &Symptoms::sync_us) std::erase(figures, 0);
+    if (figures.empty()) continue;
+    std::ranges::sort(figures);
+    const uint64_t usual = figures[figures.size() / 2];
+    for (const auto& [id, symptoms] : servers) {
+      const uint64_t own = (symptoms->*measure.own)();
+      if (own < measure.least || own / kOutlierFactor < usual) continue;
+      if (outliers.size() >= MinorityOf(servers.size())) return outliers;
+      const std::string text =
+          fmt::format(fmt::runtime(measure.text), static_cast<double>(own) / 1000,
+                      static_cast<double>(usual) / 1000);
+      outliers.try_emplace(
+          id, Ailment{measure.cause, text, measure.is_standstill && own >= kFailureMs});
+    }
+  }
+  return outliers;
+}
+
+void HealthJudge::OnPing(const liveness::v1::PingRequest& ping) {
+  const StoreId id(ping.store_id());
+  // A restart is how stores are upgraded and repaired, so it begins a clean record.
+  if (const auto it = records_.find(id);
+      it != records_.end() && it->second.started_at_ms != ping.started_at_ms()) {
+    records_.erase(it);
+  }
+  if (!ping.has_health()) return;
+  Record& record = records_[id];
+  record.started_at_ms = ping.started_at_ms();
+  record.health = ping.health();
+}
+
+void HealthJudge::Judge(StoreMap& stores, env::Instant now, std::vector<HealthFinding> findings) {
+  missed_.clear();
+  for (const auto& [id, store] : stores) {
+    if (!IsInService(store)) {
+      records_.erase(id);
+    } else if (now - store.last_ping.value_or(store.known_since) >= kStoreUnreachableAfter) {
+      missed_.push_back(id.value());
+    }
+  }
+  for (auto& [id, ailment] : FindAilments(stores, now)) {
+    Record& record = records_.at(StoreId(id));
+    if (now - record.ailing_at >= record.probation) {
+      record.probation = std::clamp(2 * record.probation, kFirstProbation, kLongestProbation);
+      LOG_WARN("PD leader: store {} {}", id, ailment.text);
+    }
+    record.ailment = std::move(ailment);
+    record.ailing_at = record.troubled_at = now;
+  }
+  MarkOutliers(stores, now, findings);
+  FindBadLinks(stores, now, findings);
+  report_.Clear();
+  for (const bool failures : {true, false}) {
+    for (const HealthFinding& finding : findings) {
+      if (finding.is_failure() == failures && report_.findings_size() < kMaxFindings)
+        *report_.add_findings() = finding;
+    }
+  }
+  report_.set_omitted(static_cast<uint32_t>(std::ssize(findings) - report_.findings_size()));
+}
+
+std::map<uint64_t, Ailment> HealthJudge::FindAilments(const StoreMap& stores, env::Instant now) {
+  // If most stores are missed, the fault is with this member.
+  const bool blames_stores = missed_.size() <= MinorityOf(stores);
+  std::map<uint64_t, const Symptoms*> present;
+  std::map<uint64_t, Ailment> ailments;
+  for (auto& [id, record] : records_) {
+    if (now - record.troubled_at >= kForgottenAfter) {
+      record.outages = 0;
+      record.probation = {};
+    }
+    const StoreInfo& store = stores.at(id);
+    if (store.IsUnreachable(now)) {
+      record.is_away =
+          blames_stores && (record.is_away || store.PingAge(now) < 2 * kStoreUnreachableAfter);
+      continue;
+    }
+    present[id.value()] = &record.health.symptoms();
+    if (!std::exchange(record.is_away, false)) continue;
+    record.troubled_at = now;
+    if (++record.outages < 2) continue;
+    ailments[id.value()] = {"flapping", fmt::format("was unreachable {} times", record.outages)};
+    // Every outage is a relapse, also during a probation.
+    record.ailing_at = now - record.probation;
+  }
+  ailments.merge(FindOutliers(present));
+  return ailments;
+}
+
+void HealthJudge::MarkOutliers(StoreMap& stores, env::Instant now,
+                               std::vector<HealthFinding>& findings) {
+  for (auto& [id, store] : stores) store.is_outlier = false;
+  // If there are too many, those that have been well for longest may lead.
+  std::set<std::pair<env::Duration, StoreId>> ailing;
+  for (const auto& [id, record] : records_) {
+    if (now - record.ailing_at < record.probation) ailing.emplace(now - record.ailing_at, id);
+  }
+  size_t room = MinorityOf(stores);
+  for (const auto& [well_for, id] : ailing) {
+    if (room-- == 0) return;
+    const Record& record = records_.at(id);
+    StoreInfo& store = stores.at(id);
+    store.is_outlier = true;
+    Ailment ailment = record.ailment;
+    if (well_for == env::Duration::zero()) {
+      ailment.text += "; it gets no leaders";
+    } else {
+      ailment = {
+          "probation",
+          fmt::format("gets no leaders for another {:.0f} s; {:.0f} s ago PD found that it {}",
+                      env::Seconds(record.probation - well_for), env::Seconds(well_for),
+                      ailment.text)};
+    }
+    findings.push_back(FindingOf(store, ailment));
+  }
+}
+
+void HealthJudge::FindBadLinks(const StoreMap& stores, env::Instant now,
+                               std::vector<HealthFinding>& findings) const {
+  for (const uint64_t id : missed_) {
+    const StoreInfo& store = stores.at(StoreId(id));
+    // After an election, stores need a few seconds to find this leader.
+    const env::Duration missed_for = now - store.last_ping.value_or(store.known_since);
+    if (!store.IsReachedByPeers(now) || missed_for < 3 * kStoreUnreachableAfter) continue;
+    findings.push_back(FindingOf(
+        store, {"cut_from_pd",
+                "does not reach PD's leader; other stores reach it, so it is not replaced", true}));
+  }
+  // A store that is at fault itself is named once, and not with each of its links.
+  const auto is_sound = [&](StoreId id) {
+    return records_.contains(id) && records_.at(id).ailing_at != now &&
+           !stores.at(id).IsUnreachable(now);
+  };
+  for (const auto& [id, record] : records_) {
+    for (const liveness::v1::Link& there : record.health.links()) {
+      const StoreId other(there.to());
+      if (other <= id || !is_sound(id) || !is_sound(other)) continue;
+      const liveness::v1::ServerHealth& theirs = records_.at(other).health;
+      const uint64_t usual =
+          std::max(record.health.symptoms().delay_ms(), theirs.symptoms().delay_ms());
+      for (const liveness::v1::Link& back : theirs.links()) {
+        if (back.to() != id.value()) continue;
+        if (const auto ailment = AilmentOfLink(there, back, usual))
+          findings.push_back(FindingOf(stores.at(id), *ailment));
+      }
+    }
+  }
+}
+
+}  // namespace flotilla::pd
