@@ -51,9 +51,10 @@ absl::StatusOr<pb::Operator> Steering::Cancel(RegionId region, pdpb::RequestHead
   return std::move(*response.mutable_operator_());
 }
 
-absl::StatusOr<std::vector<pb::StoreDetail>> Steering::Stores() {
+absl::StatusOr<std::vector<pb::StoreDetail>> Steering::Stores(liveness::v1::HealthReport* health) {
   ASSIGN_OR_RETURN(const auto response,
                    Ask<pb::GetStoresResponse>("GetStores", pb::GetStoresRequest()));
+  if (health != nullptr) *health = response.health();
   return ToVector(response.stores());
 }
 

@@ -32,7 +32,8 @@ class Steering {
   absl::StatusOr<steering::v1::Operator> Cancel(RegionId region, pdpb::RequestHeader header = {});
 
   // All but tombstones.
-  absl::StatusOr<std::vector<steering::v1::StoreDetail>> Stores();
+  absl::StatusOr<std::vector<steering::v1::StoreDetail>> Stores(
+      liveness::v1::HealthReport* health = nullptr);
   // Tombstones too.
   absl::StatusOr<steering::v1::StoreDetail> StoreById(StoreId store);
   absl::StatusOr<steering::v1::StoreDetail> UpdateStore(steering::v1::UpdateStoreRequest request);

@@ -3,6 +3,7 @@
 #include <spdlog/fmt/fmt.h>
 
 #include <algorithm>
+#include <deque>
 #include <map>
 #include <set>
 
@@ -19,6 +20,7 @@
 #include "common/base/status_macros.h"
 #include "common/pdclient/leader_finder.h"
 #include "common/pdclient/majority.h"
+#include "common/pdclient/waiter.h"
 
 namespace flotilla::toolkit {
 namespace {
@@ -279,6 +281,18 @@ void FindGaps(const ClusterState& state, std::vector<Problem>& problems) {
   }
 }
 
+// Each silent server takes a timeout, so all are asked at once.
+void CheckAllServers(client::ServerProbe& probe, ClusterState& state) {
+  std::deque<pdclient::StatusWaiter> answers;
+  for (const MemberState& member : state.members)
+    probe.CheckHealthAsync(member.address, answers.emplace_back().callback());
+  for (const StoreState& store : state.stores)
+    probe.CheckHealthAsync(store.store.address(), answers.emplace_back().callback());
+  auto answer = answers.begin();
+  for (MemberState& member : state.members) member.health = (answer++)->Wait();
+  for (StoreState& store : state.stores) store.health = (answer++)->Wait();
+}
+
 }  // namespace
 
 bool StoreState::IsReachedOnlyByPd() const {
@@ -344,9 +358,9 @@ absl::StatusOr<ClusterState> LoadServers(client::Admin& admin, int64_t now_wall_
     state.members.push_back(std::move(one));
   }
   ASSIGN_OR_RETURN(const std::vector<metapb::Store> stores, admin.Stores());
-  ASSIGN_OR_RETURN(const auto details, ById(admin.steering().Stores(), [](const auto& detail) {
-                     return detail.store().id();
-                   }));
+  ASSIGN_OR_RETURN(const auto details,
+                   ById(admin.steering().Stores(&state.health),
+                        [](const auto& detail) { return detail.store().id(); }));
   for (const metapb::Store& store : stores) {
     StoreState one;
     one.store = store;
@@ -398,16 +412,13 @@ absl::StatusOr<ClusterState> CollectClusterState(client::Session& session, int64
   // An older PD lacks the call.
   if (absl::IsUnimplemented(described.status())) described.emplace();
   ASSIGN_OR_RETURN(const auto seen, std::move(described));
+  CheckAllServers(session.probe(), state);
   for (MemberState& member : state.members) {
-    member.health = session.probe().CheckHealth(member.address);
     for (const membership::v1::MemberDetail& one : seen.members()) {
       if (one.member().id() != member.member.member_id() || one.is_leader() || one.answers())
         continue;
       member.health.Update(absl::UnavailableError("it runs, but does not answer the leader"));
     }
-  }
-  for (StoreState& store : state.stores) {
-    store.health = session.probe().CheckHealth(store.store.address());
   }
   state.encryption_notes =
       EncryptionWarnings(GetEncryption(session.probe(), state, /*measures=*/false), state);
@@ -434,6 +445,10 @@ std::vector<Problem> Diagnose(const ClusterState& state) {
   std::vector<Problem> problems;
   FindMemberProblems(state, problems);
   FindStoreProblems(state, problems);
+  for (const auto& finding : state.health.findings()) {
+    if (finding.is_failure())
+      problems.push_back({Kind::kOutlier, finding.text(), finding.store_id()});
+  }
   if (std::string shortage = FindStoreShortage(state); !shortage.empty()) {
     problems.push_back({Kind::kStoreShortage, std::move(shortage)});
   }

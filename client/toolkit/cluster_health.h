@@ -92,6 +92,8 @@ struct ClusterState {
   std::vector<std::string> encryption_notes;
   // None: PD is older than release 0.3.0.
   std::optional<backup::v1::GetJobsResponse> backups;
+  // Empty if PD is older than release 0.5.0.
+  liveness::v1::HealthReport health;
   std::vector<MemberState> members;
   std::vector<StoreState> stores;
   std::vector<pdpb::Region> regions;
@@ -134,6 +136,7 @@ struct Problem {
     kStoreDown,
     kStoreCutOff,
     kStoreSilent,
+    kOutlier,
     kDiskFull,
     kStoreLeaving,
     kMixedVersions,

@@ -258,6 +258,12 @@ std::string DescribeUpgrade(const ClusterState& state) {
 
 std::vector<std::string> FindNotes(const ClusterState& state) {
   std::vector<std::string> notes;
+  for (const auto& finding : state.health.findings()) {
+    if (!finding.is_failure()) notes.push_back(finding.text());
+  }
+  if (state.health.omitted() > 0)
+    notes.push_back(fmt::format("PD has {} about servers and links",
+                                Counted(state.health.omitted(), "more finding")));
   for (const HotKey& key : state.hot_keys) {
     notes.push_back(Describe(key));
     for (const pdpb::Region& region : state.regions) {

@@ -116,6 +116,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The disk of {{ $labels.instance }} syncs the log slowly"
+      - alert: FlotillaServerUnhealthy
+        expr: max by (server, cause) (flotilla_pd_health_findings) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "PD finds {{ $labels.server }} worse than its peers: {{ $labels.cause }}"
       - alert: FlotillaScrubOverdue
         expr: max by (instance) (flotilla_scrub_age_seconds > 2 * (flotilla_scrub_interval_seconds > 0))
         for: 1h

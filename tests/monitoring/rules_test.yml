@@ -71,6 +71,7 @@ tests:
       - {series: 'flotilla_disk_available_bytes{instance="s2"}', values: 5368709120x120}
       - {series: 'flotilla_disk_capacity_bytes{instance="s2"}', values: 107374182400x120}
       - {series: 'flotilla_raftlog_slow_score{instance="s1"}', values: 100x120}
+      - {series: 'flotilla_pd_health_findings{server="store 1",cause="slow_disk"}', values: 1x120}
       - {series: 'flotilla_scrub_age_seconds{instance="s1"}', values: 1296000x120}
       - {series: 'flotilla_scrub_interval_seconds{instance="s1"}', values: 604800x120}
       - {series: 'flotilla_pd_gc_lag_seconds{instance="pd1"}', values: 7200x120}
@@ -178,6 +179,11 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning}
             exp_annotations: {summary: "Garbage collection is 2h 0m 0s behind its retention, cause: barrier"}
+      - alertname: FlotillaServerUnhealthy
+        eval_time: 2h
+        exp_alerts:
+          - exp_labels: {server: store 1, cause: slow_disk, severity: warning}
+            exp_annotations: {summary: "PD finds store 1 worse than its peers: slow_disk"}
       - alertname: FlotillaDiskSlow
         eval_time: 2h
         exp_alerts:
