@@ -48,7 +48,8 @@ std::shared_ptr<KeySetClient> KeySets::Open(KeyCodec codec, bool is_transactiona
 
 void KeySets::DropUnused() {
   for (std::shared_ptr<KeySetClient>& client : clients_) {
-    if (client.use_count() > 1 || client->source().core->in_flight() > 0) continue;
+    Core& core = *client->source().core;
+    if (client.use_count() > 1 || core.in_flight() > 0 || core.locator().is_loading()) continue;
     // The executor's thread may still be returning from the client's last callback.
     parts_.executor->Post([unused = std::exchange(client, nullptr)] {});
   }

@@ -41,11 +41,29 @@ RegionRef Locator::Find(Position position) const {
   return position.before ? cache_->FindBefore(position.key) : cache_->Find(position.key);
 }
 
-void Locator::Load(Position position, Reach reach, RegionCallback callback) {
+RegionRef Locator::Revive(Position position) {
+  return position.before ? cache_->ReviveBefore(position.key) : cache_->Revive(position.key);
+}
+
+bool Locator::is_loading() const {
+  MutexLock lock(mutex_);
+  return loads_ > 0 || is_loading_stores_;
+}
+
+void Locator::MaybeDropEnded() {
+  if (waiters_.size() + store_waiters_.size() < next_sweep_) return;
+  const auto has_ended = [](const auto& waiter) { return waiter.ended->load(); };
+  std::erase_if(waiters_, has_ended);
+  std::erase_if(store_waiters_, has_ended);
+  next_sweep_ = 2 * (waiters_.size() + store_waiters_.size());
+}
+
+void Locator::Load(Position position, Reach reach, RegionCallback callback, WaitEnded ended) {
   {
     MutexLock lock(mutex_);
-    waiters_.push_back(
-        {std::string(position.key), position.before, std::move(reach), std::move(callback)});
+    MaybeDropEnded();
+    waiters_.push_back({std::string(position.key), position.before, std::move(reach),
+                        std::move(callback), std::move(ended)});
   }
   StartLoads();
 }
@@ -59,6 +77,7 @@ void Locator::StartLoads() {
       if (waiters_.empty() || loads_ >= kMaxLoads) return;
       waiter = std::move(waiters_.front());
       waiters_.pop_front();
+      if (*waiter.ended) continue;
       ++loads_;
     }
     if (RegionRef region = Find({waiter.key, waiter.before})) {
@@ -128,7 +147,7 @@ void Locator::OnLoaded(Waiter waiter, absl::StatusOr<pdpb::Region> region) {
 // Stores keep serving the regions that they lead while PD is unavailable.
 void Locator::OnLoadFailed(Waiter waiter, absl::Status error) {
   if (IsAway(error)) {
-    RegionRef last = waiter.before ? cache_->ReviveBefore(waiter.key) : cache_->Revive(waiter.key);
+    RegionRef last = Revive({waiter.key, waiter.before});
     if (last != nullptr) return Complete(std::move(waiter), std::move(last));
   }
   Complete(std::move(waiter), std::move(error));
@@ -184,13 +203,27 @@ std::shared_ptr<StoreConnection> Locator::FindStore(StoreId id) {
   return it == stores_.end() || it->second.is_suspect ? nullptr : ConnectionTo(it->second);
 }
 
+std::shared_ptr<StoreConnection> Locator::ReviveStore(StoreId id) {
+  MutexLock lock(mutex_);
+  const auto it = stores_.find(id);
+  if (it == stores_.end()) return nullptr;
+  it->second.is_suspect = false;
+  return ConnectionTo(it->second);
+}
+
+bool Locator::CanReviveStore(StoreId id) const {
+  MutexLock lock(mutex_);
+  return stores_.contains(id);
+}
+
 // Loads all addresses in one request: when a store fails, its clients turn to other stores, and PD
 // is spared one request per client and store.
-void Locator::LoadStore(StoreId id, ConnectionCallback callback) {
+void Locator::LoadStore(StoreId id, ConnectionCallback callback, WaitEnded ended) {
   {
     MutexLock lock(mutex_);
-    store_waiters_.emplace_back(id, std::move(callback));
-    if (store_waiters_.size() > 1) return;
+    MaybeDropEnded();
+    store_waiters_.push_back({id, std::move(callback), std::move(ended)});
+    if (std::exchange(is_loading_stores_, true)) return;
   }
   metrics_->store_loads.Increment();
   pd_->GetAllStores(
@@ -199,19 +232,20 @@ void Locator::LoadStore(StoreId id, ConnectionCallback callback) {
 }
 
 void Locator::OnStoresLoaded(const absl::StatusOr<std::vector<metapb::Store>>& stores) {
-  std::vector<std::pair<StoreId, ConnectionCallback>> waiting;
+  std::vector<StoreWaiter> waiting;
   std::vector<absl::StatusOr<std::shared_ptr<StoreConnection>>> answers;
   {
     MutexLock lock(mutex_);
     if (stores.ok()) {
       for (const metapb::Store& store : *stores) LearnAddress(store);
     }
+    is_loading_stores_ = false;
     waiting.swap(store_waiters_);
     answers.reserve(waiting.size());
-    for (const auto& [id, callback] : waiting) answers.push_back(StoreAfterLoad(id, stores));
+    for (const StoreWaiter& waiter : waiting) answers.push_back(StoreAfterLoad(waiter.id, stores));
   }
   for (size_t i = 0; i < waiting.size(); ++i) {
-    std::move(waiting[i].second)(std::move(answers[i]));
+    std::move(waiting[i].callback)(std::move(answers[i]));
   }
 }
 

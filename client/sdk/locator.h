@@ -19,6 +19,7 @@
 #include "absl/container/flat_hash_map.h"
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
+#include "client/sdk/bounded_wait.h"
 #include "client/sdk/client_metrics.h"
 #include "client/sdk/key_codec.h"
 #include "client/sdk/region_cache.h"
@@ -60,10 +61,17 @@ class Locator {
   RegionRef Find(Position position) const;
   // From PD, unless the cache has it by then; along with it a page of what follows within `reach`,
   // which does not count for a position `before`. The callback may run before Load returns.
-  void Load(Position position, Reach reach, RegionCallback callback);
+  void Load(Position position, Reach reach, RegionCallback callback, WaitEnded ended);
+  // Makes the last known route valid again, for when PD does not answer. Null: there is none.
+  RegionRef Revive(Position position);
 
   std::shared_ptr<StoreConnection> FindStore(StoreId id);
-  void LoadStore(StoreId id, ConnectionCallback callback);
+  void LoadStore(StoreId id, ConnectionCallback callback, WaitEnded ended);
+  // Likewise with the last known address.
+  std::shared_ptr<StoreConnection> ReviveStore(StoreId id);
+  bool CanReviveStore(StoreId id) const;
+  // A call to PD may outlast the operations that wanted it, and the locator must outlive the call.
+  bool is_loading() const;
   // Connects to the stores that may lead the region, as far as their addresses are known.
   void OpenStores(const RegionRoute& route);
   // The address may have changed: the next lookup goes to PD.
@@ -79,6 +87,12 @@ class Locator {
     bool before;
     Reach reach;
     RegionCallback callback;
+    WaitEnded ended;
+  };
+  struct StoreWaiter {
+    StoreId id;
+    ConnectionCallback callback;
+    WaitEnded ended;
   };
   struct KnownStore {
     std::string address;
@@ -87,6 +101,7 @@ class Locator {
     bool is_suspect = false;
   };
 
+  void MaybeDropEnded() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void StartLoads();
   void StartLoad(Waiter waiter);
   void StartPage(Waiter waiter);
@@ -115,8 +130,9 @@ class Locator {
   int loads_ ABSL_GUARDED_BY(mutex_) = 0;
   std::deque<Waiter> waiters_ ABSL_GUARDED_BY(mutex_);
   absl::flat_hash_map<StoreId, KnownStore> stores_ ABSL_GUARDED_BY(mutex_);
-  // PD is being asked for the stores unless it is empty.
-  std::vector<std::pair<StoreId, ConnectionCallback>> store_waiters_ ABSL_GUARDED_BY(mutex_);
+  bool is_loading_stores_ ABSL_GUARDED_BY(mutex_) = false;
+  std::vector<StoreWaiter> store_waiters_ ABSL_GUARDED_BY(mutex_);
+  size_t next_sweep_ ABSL_GUARDED_BY(mutex_) = 0;
 };
 
 }  // namespace flotilla::client

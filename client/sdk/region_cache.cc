@@ -103,6 +103,11 @@ RegionRef RegionCache::ReviveBefore(std::string_view key) {
   return Revived(KnownBefore(key));
 }
 
+bool RegionCache::CanRevive(std::string_view key, bool before) const {
+  MutexLock lock(mutex_);
+  return (before ? KnownBefore(key) : Known(key)) != nullptr;
+}
+
 RegionRef RegionCache::Insert(RegionRoute route) {
   MutexLock lock(mutex_);
   if (auto known = by_id_.find(route.id); known != by_id_.end() &&

@@ -141,6 +141,8 @@ class RegionCache {
   // FindBefore; null: there is none.
   RegionRef Revive(std::string_view key);
   RegionRef ReviveBefore(std::string_view key);
+  // Whether those would find a route.
+  bool CanRevive(std::string_view key, bool before) const;
   // Forgets everything.
   void Clear();
 

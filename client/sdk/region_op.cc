@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "client/sdk/bounded_wait.h"
 #include "common/base/bytes.h"
 #include "common/errors/errors.h"
 #include "common/rpc/method_binder.h"
@@ -17,16 +18,36 @@ constexpr uint32_t kNoKeyspace = 0xFFFFFFFF;
 // While a follower names a leader that the client cannot reach.
 constexpr env::Duration kElectionPoll = std::chrono::milliseconds(250);
 constexpr uint32_t kHintsPerAttempt = 6;
+// After this time without an answer of PD, the last known route or address is tried.
+constexpr env::Duration kPdPatience = std::chrono::milliseconds(250);
+
+template <typename Pointer>
+absl::StatusOr<Pointer> LastKnown(Pointer known) {
+  if (known == nullptr) return absl::DeadlineExceededError("PD has not answered");
+  return known;
+}
 
 }  // namespace
+
+env::Duration RegionOp::PatienceWithPd(bool has_fallback) const {
+  const env::Duration left = budget_.deadline() - core_->clock().Now();
+  return has_fallback ? std::min(kPdPatience, left / 2) : left;
+}
 
 void RegionOp::Start() {
   if (begins_step_) budget_.BeginStep(core_->clock());
   begins_step_ = false;
   if (core_->closing()) return Fail(absl::CancelledError("the client is closed"));
   if (RegionRef region = core_->locator().Find(position())) return OnLocated(std::move(region));
-  core_->locator().Load(position(), reach(),
-                        [this](absl::StatusOr<RegionRef> region) { OnLocated(std::move(region)); });
+  Locator& locator = core_->locator();
+  WaitAtMost<absl::StatusOr<RegionRef>>(
+      core_->executor(),
+      PatienceWithPd(locator.cache().CanRevive(position().key, position().before)),
+      [&](auto done, const WaitEnded& ended) {
+        locator.Load(position(), reach(), std::move(done), ended);
+      },
+      [this] { return LastKnown(core_->locator().Revive(position())); },
+      [this](absl::StatusOr<RegionRef> region) { OnLocated(std::move(region)); });
 }
 
 void RegionOp::OnLocated(absl::StatusOr<RegionRef> region) {
@@ -38,10 +59,15 @@ void RegionOp::OnLocated(absl::StatusOr<RegionRef> region) {
   target_ = ChooseTarget(*region_);
   if (auto store = core_->locator().FindStore(target_.store_id))
     return OnConnected(std::move(store));
-  core_->locator().LoadStore(target_.store_id,
-                             [this](absl::StatusOr<std::shared_ptr<StoreConnection>> store) {
-                               OnConnected(std::move(store));
-                             });
+  using Connected = absl::StatusOr<std::shared_ptr<StoreConnection>>;
+  Locator& locator = core_->locator();
+  WaitAtMost<Connected>(
+      core_->executor(), PatienceWithPd(locator.CanReviveStore(target_.store_id)),
+      [&](auto done, const WaitEnded& ended) {
+        locator.LoadStore(target_.store_id, std::move(done), ended);
+      },
+      [this] { return LastKnown(core_->locator().ReviveStore(target_.store_id)); },
+      [this](Connected store) { OnConnected(std::move(store)); });
 }
 
 void RegionOp::OnConnected(absl::StatusOr<std::shared_ptr<StoreConnection>> store) {
@@ -55,11 +81,13 @@ void RegionOp::OnConnected(absl::StatusOr<std::shared_ptr<StoreConnection>> stor
 }
 
 void RegionOp::Attempt(StoreConnection& store) {
+  const env::Instant now = core_->clock().Now();
+  if (now >= budget_.deadline())
+    return Fail(absl::DeadlineExceededError("the timeout ended before the next request was sent"));
   FitTo(*region_);
   FillContext();
   core_->metrics().requests.Increment();
   if (maybe_applied_ && effect_ != Effect::kRead) core_->metrics().resent_writes.Increment();
-  const env::Instant now = core_->clock().Now();
   if (region_->TakeStandbyTurn(now)) core_->locator().OpenStores(region_->route());
   const env::Instant deadline =
       std::min(budget_.deadline(), now + core_->options().request_timeout);

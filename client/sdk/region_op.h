@@ -90,6 +90,7 @@ class RegionOp {
   void set_maybe_applied(bool value) { maybe_applied_ = value; }
 
  private:
+  env::Duration PatienceWithPd(bool has_fallback) const;
   void OnLocated(absl::StatusOr<RegionRef> region);
   void OnConnected(absl::StatusOr<std::shared_ptr<StoreConnection>> store);
   void Attempt(StoreConnection& store);

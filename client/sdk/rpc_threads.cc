@@ -87,8 +87,8 @@ pdclient::TsoStream& SpreadingPdClient::StreamOf(const RpcThreads::Thread& threa
   return *stream;
 }
 
-void SpreadingPdClient::GetTimestamps(uint32_t count,
-                                      pdclient::Callback<pdclient::Timestamp> done) {
+void SpreadingPdClient::GetTimestampsBy(env::Instant deadline, uint32_t count,
+                                        pdclient::Callback<pdclient::Timestamp> done) {
   RpcThreads::Turn turn = threads_->Take();
   const RpcThreads::Thread& thread = *turn;
   auto end = [turn = std::move(turn),
@@ -96,8 +96,8 @@ void SpreadingPdClient::GetTimestamps(uint32_t count,
     turn.reset();
     std::move(done)(std::move(timestamp));
   };
-  if (thread.number == 0) return pd_->GetTimestamps(count, std::move(end));
-  StreamOf(thread).Get(count, std::move(end));
+  if (thread.number == 0) return pd_->GetTimestampsBy(deadline, count, std::move(end));
+  StreamOf(thread).Get(count, std::move(end), deadline);
 }
 
 void SpreadingPdClient::SendRegionHeartbeat(pdpb::RegionHeartbeatRequest heartbeat) {

@@ -76,7 +76,11 @@ class SpreadingPdClient final : public pdclient::PdClient {
   ~SpreadingPdClient() override;
 
   ClusterId cluster_id() const override { return pd_->cluster_id(); }
-  void GetTimestamps(uint32_t count, pdclient::Callback<pdclient::Timestamp> done) override;
+  void GetTimestamps(uint32_t count, pdclient::Callback<pdclient::Timestamp> done) override {
+    GetTimestampsBy(env::Instant::max(), count, std::move(done));
+  }
+  void GetTimestampsBy(env::Instant deadline, uint32_t count,
+                       pdclient::Callback<pdclient::Timestamp> done) override;
   void SendRegionHeartbeat(pdpb::RegionHeartbeatRequest heartbeat) override;
   void SetHeartbeatListener(pdclient::HeartbeatListener* listener) override;
   void Call(std::string_view method, std::unique_ptr<Message> request,

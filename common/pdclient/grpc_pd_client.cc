@@ -195,6 +195,11 @@ void GrpcPdClient::GetTimestamps(uint32_t count, Callback<Timestamp> done) {
   shared_->tso->Get(count, std::move(done));
 }
 
+void GrpcPdClient::GetTimestampsBy(env::Instant deadline, uint32_t count,
+                                   Callback<Timestamp> done) {
+  shared_->tso->Get(count, std::move(done), deadline);
+}
+
 std::shared_ptr<TsoStream> GrpcPdClient::OpenTsoStream(rpc::EventLoop* loop) const {
   const GrpcPdClientOptions& options = shared_->options;
   auto stream = std::make_shared<TsoStream>(

@@ -61,6 +61,7 @@ class GrpcPdClient final : public PdClient {
 
   ClusterId cluster_id() const override;
   void GetTimestamps(uint32_t count, Callback<Timestamp> done) override;
+  void GetTimestampsBy(env::Instant deadline, uint32_t count, Callback<Timestamp> done) override;
   void SendRegionHeartbeat(pdpb::RegionHeartbeatRequest heartbeat) override;
   void SetHeartbeatListener(HeartbeatListener* listener) override;
   void Call(std::string_view method, std::unique_ptr<Message> request,

@@ -27,6 +27,7 @@
 #include "absl/status/statusor.h"
 #include "common/base/ids.h"
 #include "common/base/key_range.h"
+#include "common/env/clock.h"
 #include "flotilla/repair.pb.h"
 #include "flotilla/store_registry.pb.h"
 #include "tikv/keyspacepb.pb.h"
@@ -133,6 +134,11 @@ class PdClient {
   // ------------------------------------------------------------------------------------- The
   // largest of `count` timestamps in a row. REQUIRES: 0 < count <= 10'000.
   virtual void GetTimestamps(uint32_t count, Callback<Timestamp> done) = 0;
+  // A client that can wait overrides it, and fails with DeadlineExceeded at the deadline.
+  virtual void GetTimestampsBy(env::Instant /*deadline*/, uint32_t count,
+                               Callback<Timestamp> done) {
+    GetTimestamps(count, std::move(done));
+  }
 
   // May be lost while no leader is reachable; of several of one region that wait, the last is sent.
   virtual void SendRegionHeartbeat(pdpb::RegionHeartbeatRequest heartbeat) = 0;

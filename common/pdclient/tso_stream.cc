@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "common/base/bytes.h"
@@ -28,7 +29,7 @@ void TsoStream::Open(const rpc::BackoffOptions& backoff, env::Random random) {
                                                       shared_from_this());
 }
 
-void TsoStream::Get(uint32_t count, Callback<Timestamp> done) {
+void TsoStream::Get(uint32_t count, Callback<Timestamp> done, env::Instant deadline) {
   CHECK(count > 0 && count <= kMaxTimestampsInRequest);
   absl::Status refusal;
   bool schedule_sweep = false;
@@ -40,7 +41,8 @@ void TsoStream::Get(uint32_t count, Callback<Timestamp> done) {
       refusal = absl::ResourceExhaustedError(
           ToAbsl(fmt::format("{} requests already wait for a timestamp", limits_.max_waiting)));
     } else {
-      waiting_.push_back({count, loop_->clock().Now() + limits_.timeout, std::move(done)});
+      waiting_.push_back(
+          {count, std::min(deadline, loop_->clock().Now() + limits_.timeout), std::move(done)});
       schedule_sweep = !std::exchange(sweeping_, true);
     }
   }
@@ -191,11 +193,10 @@ void TsoStream::Sweep() {
     MutexLock lock(mutex_);
     const env::Instant now = loop_->clock().Now();
     const bool all = loop_->stopping();
-    // Deadlines are in order: every request has the same time.
-    while (!waiting_.empty() && (all || waiting_.front().deadline <= now)) {
-      expired.push_back(std::move(waiting_.front().done));
-      waiting_.pop_front();
+    for (Waiter& waiter : waiting_) {
+      if (all || waiter.deadline <= now) expired.push_back(std::exchange(waiter.done, nullptr));
     }
+    std::erase_if(waiting_, [](const Waiter& waiter) { return !waiter.done; });
     for (Sent& sent : sent_) {
       for (Waiter& waiter : sent.waiters) {
         if (waiter.done && (all || waiter.deadline <= now)) {

@@ -35,7 +35,7 @@ class TsoStream final : public rpc::StreamDelegate, public std::enable_shared_fr
 
   // Once, before the rest.
   void Open(const rpc::BackoffOptions& backoff, env::Random random);
-  void Get(uint32_t count, Callback<Timestamp> done);
+  void Get(uint32_t count, Callback<Timestamp> done, env::Instant deadline = env::Instant::max());
   // Ends what waits with Cancelled.
   void Stop();
 

@@ -54,10 +54,10 @@ class BatchClient::Pending {
     return uint64_t{slot.generation} << 32 | index;
   }
 
-  // False when the request has ended already.
-  bool MarkSent(uint64_t id) {
+  // False when the request has ended already, or the next sweep will end it.
+  bool MarkSent(uint64_t id, env::Instant now) {
     Slot* const slot = Find(id);
-    if (slot == nullptr) return false;
+    if (slot == nullptr || slot->deadline <= now) return false;
     slot->sent = true;
     return true;
   }
@@ -239,6 +239,7 @@ void BatchClient::Delegate::Connect(ConnectDone done) {
 bool BatchClient::Delegate::FillNext(Message* message) {
   auto* batch = static_cast<tikvpb::BatchCommandsRequest*>(message);
   size_t bytes = 0;
+  const env::Instant now = loop_->clock().Now();
   MutexLock lock(mutex_);
   if (probe_ == Probe::kNeeded) {
     probe_ = Probe::kSent;
@@ -250,7 +251,7 @@ bool BatchClient::Delegate::FillNext(Message* message) {
          bytes < options_.max_batch_bytes) {
     Queued& next = queue_.front();
     queued_bytes_ -= next.bytes;
-    if (pending_.MarkSent(next.id)) {
+    if (pending_.MarkSent(next.id, now)) {
       bytes += next.bytes;
       *batch->add_requests() = std::move(next.request);
       batch->add_request_ids(next.id);

@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "client/sdk/bounded_wait.h"
+
 namespace flotilla::client::txn {
 namespace {
 
@@ -95,12 +97,16 @@ void Engine::OpenSnapshot(const SnapshotOptions& options, Callback<SessionRef> c
   if (options.timestamp != 0) {
     // Its age is unknown, so garbage collection may be about to pass it.
     SessionRef session = open(options.timestamp, Keeper::kProtectAfter);
-    return keeper_->Protect(options.timestamp,
-                            [session = std::move(session),
-                             callback = std::move(callback)](absl::Status status) mutable {
-                              if (!status.ok()) return std::move(callback)(std::move(status));
-                              std::move(callback)(std::move(session));
-                            });
+    return WaitAtMost<absl::Status>(
+        core_.executor(), core_.options().timeout,
+        [&](auto done, const WaitEnded&) { keeper_->Protect(options.timestamp, std::move(done)); },
+        // As after a failed call, stores refuse the reads if garbage collection has passed them.
+        [] { return absl::OkStatus(); },
+        [session = std::move(session),
+         callback = std::move(callback)](absl::Status status) mutable {
+          if (!status.ok()) return std::move(callback)(std::move(status));
+          std::move(callback)(std::move(session));
+        });
   }
   services_.GetTimestamp(
       core_.BudgetFor({}), [open, staleness = options.staleness,

@@ -31,22 +31,24 @@ void Services::GetTimestamp(RetryBudget budget, Callback<Timestamp> callback) {
 
 void Services::AskForTimestamp(RetryBudget budget, Callback<Timestamp> callback) {
   if (core_->closing()) return std::move(callback)(absl::CancelledError("the client is closed"));
-  pd_->GetTimestamps(1, [this, budget, callback = std::move(callback)](
-                            absl::StatusOr<Timestamp> timestamp) mutable {
-    if (timestamp.ok() || absl::IsPermissionDenied(timestamp.status())) {
-      return std::move(callback)(std::move(timestamp));
-    }
-    if (core_->closing()) return AskForTimestamp(budget, std::move(callback));
-    const auto wait = budget.Next(BackoffKind::kPd, core_->jitter(), Now());
-    if (!wait) {
-      return std::move(callback)(absl::UnavailableError(
-          fmt::format("no timestamp from PD: {}", FromAbsl(timestamp.status().message()))));
-    }
-    core_->metrics().OnBackoff(BackoffKind::kPd, *wait);
-    core_->executor().PostAfter(*wait, [this, budget, callback = std::move(callback)]() mutable {
-      AskForTimestamp(budget, std::move(callback));
-    });
-  });
+  pd_->GetTimestampsBy(
+      budget.deadline(), 1,
+      [this, budget, callback = std::move(callback)](absl::StatusOr<Timestamp> timestamp) mutable {
+        if (timestamp.ok() || absl::IsPermissionDenied(timestamp.status())) {
+          return std::move(callback)(std::move(timestamp));
+        }
+        if (core_->closing()) return AskForTimestamp(budget, std::move(callback));
+        const auto wait = budget.Next(BackoffKind::kPd, core_->jitter(), Now());
+        if (!wait) {
+          return std::move(callback)(absl::UnavailableError(
+              fmt::format("no timestamp from PD: {}", FromAbsl(timestamp.status().message()))));
+        }
+        core_->metrics().OnBackoff(BackoffKind::kPd, *wait);
+        core_->executor().PostAfter(*wait,
+                                    [this, budget, callback = std::move(callback)]() mutable {
+                                      AskForTimestamp(budget, std::move(callback));
+                                    });
+      });
 }
 
 void Services::Suspect(Timestamp start_ts) {
