@@ -7,7 +7,9 @@
 #include <vector>
 
 #include "client/sdk/store_commands.h"
+#include "client/sdk/store_watch.h"
 #include "common/base/bytes.h"
+#include "common/base/log.h"
 #include "common/errors/errors.h"
 #include "common/errors/region_error.h"
 #include "common/rpc/channel.h"
@@ -63,12 +65,34 @@ absl::Status FromUnary(const absl::Status& status) {
   return had_no_connection ? rpc::MarkNotExecuted(status) : status;
 }
 
+// Whether the request had better be sent to another store than wait for a silent one. A raw write
+// would become undetermined. A repeated request waits, because a narrow link also looks silent.
+bool MayAbandon(const BatchRequest& command, const kvrpcpb::Context& context) {
+  const bool is_raw_write = command.has_rawput() || command.has_rawbatchput() ||
+                            command.has_rawdelete() || command.has_rawbatchdelete() ||
+                            command.has_rawdeleterange();
+  return !is_raw_write && !command.has_deleterange() && !context.is_retry_request();
+}
+
 }  // namespace
 
-class GrpcStoreConnector::Connection final : public StoreConnection {
+class GrpcStoreConnector::Connection final : public StoreConnection,
+                                             public std::enable_shared_from_this<Connection> {
  public:
   Connection(const Parts& parts, std::string address, const env::Random& random)
       : parts_(parts), address_(std::move(address)), random_(random) {}
+
+  // Once, before any call.
+  void StartWatch() {
+    const auto probe = [weak = weak_from_this()](rpc::Done done) {
+      if (const auto self = weak.lock())
+        self->CheckHealth(StoreWatch::kProbeTimeout, std::move(done));
+    };
+    const auto on_silent = [weak = weak_from_this()] {
+      if (const auto self = weak.lock()) self->OnSilent();
+    };
+    watch_ = std::make_shared<StoreWatch>(parts_.loop, StoreWatch::Actions{probe, on_silent});
+  }
 
   void CallUntyped(UntypedStoreMethod method, const Message& request, Message* response,
                    env::Instant deadline, rpc::Done done) override {
@@ -90,11 +114,7 @@ class GrpcStoreConnector::Connection final : public StoreConnection {
   void Open() override {
     const Line line = LineOf(nullptr);
     if (line.channel == nullptr) return;
-    if (!uses_batch()) {
-      return rpc::CallUnary<grpc::health::v1::HealthCheckResponse>(
-          line.loop, line.channel, "grpc.health.v1.Health/Check",
-          grpc::health::v1::HealthCheckRequest(), {.timeout = kOpenTimeout}, [](const auto&) {});
-    }
+    if (!uses_batch()) return CheckHealth(kOpenTimeout, [](const absl::Status&) {});
     BatchRequest command;
     command.mutable_empty();
     line.stream->Send(command, kOpenTimeout, [](const auto&) {});
@@ -119,6 +139,27 @@ class GrpcStoreConnector::Connection final : public StoreConnection {
     // Null with unary transport.
     std::shared_ptr<rpc::BatchClient> stream;
   };
+
+  void CheckHealth(env::Duration timeout, rpc::Done done) {
+    const Line line = LineOf(nullptr);
+    if (line.channel == nullptr) return std::move(done)(ShutDown());
+    rpc::CallUnary<grpc::health::v1::HealthCheckResponse>(
+        line.loop, line.channel, "grpc.health.v1.Health/Check",
+        grpc::health::v1::HealthCheckRequest(), {.timeout = timeout},
+        [done = std::move(done)](const auto& answer) mutable { std::move(done)(answer.status()); });
+  }
+
+  void OnSilent() {
+    LOG_INFO("store at {}: silent, so requests go to other replicas", address_);
+    MutexLock lock(mutex_);
+    for (const Line& line : lines_) {
+      if (line.stream != nullptr) line.stream->Abandon();
+    }
+  }
+
+  absl::Status Silent() const {
+    return rpc::MarkNotExecuted(absl::UnavailableError(address_ + " does not answer"));
+  }
 
   bool uses_batch() const { return parts_.transport == Transport::kBatch; }
   // Null: the client has one thread.
@@ -168,16 +209,21 @@ class GrpcStoreConnector::Connection final : public StoreConnection {
     RpcThreads::Turn turn = TakeTurn();
     const std::shared_ptr<rpc::BatchClient> stream = LineOf(turn.get()).stream;
     if (stream == nullptr) return std::move(done)(ShutDown());
+    if (!watch_->BeginCall()) return std::move(done)(Silent());
     BatchRequest command;
     *(command.*kRequestArm)() = request;
-    stream->Send(std::move(command), TimeUntil(deadline),
-                 [response, turn = std::move(turn),
-                  done = std::move(done)](absl::StatusOr<BatchResponse> answer) mutable {
-                   turn.reset();
-                   if (!answer.ok()) return std::move(done)(FromBatch(answer.status()));
-                   response->Swap(((*answer).*kResponseArm)());
-                   std::move(done)(absl::OkStatus());
-                 });
+    const bool may_abandon = MayAbandon(command, request.context());
+    stream->Send(
+        std::move(command), TimeUntil(deadline),
+        [response, watch = watch_, turn = std::move(turn),
+         done = std::move(done)](absl::StatusOr<BatchResponse> answer) mutable {
+          turn.reset();
+          watch->EndCall(answer.ok());
+          if (!answer.ok()) return std::move(done)(FromBatch(answer.status()));
+          response->Swap(((*answer).*kResponseArm)());
+          std::move(done)(absl::OkStatus());
+        },
+        may_abandon);
   }
 
   void CallIfItFits(UntypedStoreMethod method, const Message& request, Message* response,
@@ -201,11 +247,14 @@ class GrpcStoreConnector::Connection final : public StoreConnection {
     RpcThreads::Turn turn = is_wait ? nullptr : TakeTurn();
     const Line line = LineOf(turn.get());
     if (line.channel == nullptr) return std::move(done)(ShutDown());
+    // A wait is silent by design, so it causes no probes.
+    if (is_wait ? watch_->is_silent() : !watch_->BeginCall()) return std::move(done)(Silent());
     const std::shared_ptr<const int> lane = is_wait ? TakeLaneForWait() : nullptr;
-    auto on_answer = [response, lane, turn = std::move(turn), done = std::move(done)](
-                         const absl::Status& status,
-                         const std::unique_ptr<Message>& answer) mutable {
+    auto on_answer = [response, lane, watch = is_wait ? nullptr : watch_, turn = std::move(turn),
+                      done = std::move(done)](const absl::Status& status,
+                                              const std::unique_ptr<Message>& answer) mutable {
       turn.reset();
+      if (watch != nullptr) watch->EndCall(status.ok());
       if (!status.ok()) return std::move(done)(FromUnary(status));
       response->GetReflection()->Swap(response, answer.get());
       std::move(done)(absl::OkStatus());
@@ -218,6 +267,7 @@ class GrpcStoreConnector::Connection final : public StoreConnection {
   const Parts parts_;
   const std::string address_;
   const env::Random random_;
+  std::shared_ptr<StoreWatch> watch_;
   Mutex mutex_;
   bool is_shut_down_ ABSL_GUARDED_BY(mutex_) = false;
   // By the number of their thread.
@@ -237,6 +287,7 @@ std::shared_ptr<StoreConnection> GrpcStoreConnector::Connect(const std::string& 
   std::shared_ptr<Connection>& connection = connections_[address];
   if (connection != nullptr) return connection;
   connection = std::make_shared<Connection>(parts_, address, random_.Fork(address));
+  connection->StartWatch();
   if (is_shut_down_) connection->Shutdown();
   return connection;
 }

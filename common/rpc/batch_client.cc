@@ -38,7 +38,7 @@ class BatchClient::Pending {
     bool sent;
   };
 
-  uint64_t Add(env::Instant deadline, Callback callback) {
+  uint64_t Add(env::Instant deadline, Callback callback, bool may_abandon) {
     if (free_.empty()) {
       free_.push_back(static_cast<uint32_t>(slots_.size()));
       slots_.emplace_back();
@@ -48,6 +48,7 @@ class BatchClient::Pending {
     Slot& slot = slots_[index];
     slot.used = true;
     slot.sent = false;
+    slot.may_abandon = may_abandon;
     slot.deadline = deadline;
     slot.callback = std::move(callback);
     ++size_;
@@ -82,6 +83,12 @@ class BatchClient::Pending {
     return soonest;
   }
 
+  void Abandon(env::Instant now) {
+    for (Slot& slot : slots_) {
+      if (slot.may_abandon || !slot.sent) slot.deadline = now;
+    }
+  }
+
   void TakeAll(std::vector<Ended>* out) {
     for (Slot& slot : slots_) {
       if (slot.used) out->push_back(Free(&slot));
@@ -94,6 +101,7 @@ class BatchClient::Pending {
   struct Slot {
     bool used = false;
     bool sent = false;
+    bool may_abandon = false;
     uint32_t generation = 1;
     env::Instant deadline;
     Callback callback;
@@ -126,7 +134,18 @@ class BatchClient::Delegate final : public StreamDelegate,
       : loop_(loop), channel_(std::move(channel)), options_(options) {}
 
   // OK when the request waits to be sent now; `done` is taken only then.
-  absl::Status Enqueue(Request request, env::Duration timeout, Callback& done);
+  absl::Status Enqueue(Request request, env::Duration timeout, Callback& done, bool may_abandon);
+  void Abandon() {
+    const env::Instant now = loop_->clock().Now();
+    {
+      MutexLock lock(mutex_);
+      pending_.Abandon(now);
+      queue_.clear();
+      queued_bytes_ = 0;
+      sweep_at_ = now;
+    }
+    ScheduleSweep(now);
+  }
 
   size_t pending() const {
     MutexLock lock(mutex_);
@@ -196,8 +215,8 @@ class BatchClient::Delegate final : public StreamDelegate,
   Probe probe_ ABSL_GUARDED_BY(mutex_) = Probe::kNotNeeded;
 };
 
-absl::Status BatchClient::Delegate::Enqueue(Request request, env::Duration timeout,
-                                            Callback& done) {
+absl::Status BatchClient::Delegate::Enqueue(Request request, env::Duration timeout, Callback& done,
+                                            bool may_abandon) {
   const size_t bytes = request.ByteSizeLong();
   const env::Instant deadline = loop_->clock().Now() + timeout;
   bool is_soonest = false;
@@ -211,7 +230,7 @@ absl::Status BatchClient::Delegate::Enqueue(Request request, env::Duration timeo
                       pending_.size(), queued_bytes_, channel_->address(), options_.max_pending,
                       options_.max_queued_bytes)));
     }
-    const uint64_t id = pending_.Add(deadline, std::move(done));
+    const uint64_t id = pending_.Add(deadline, std::move(done), may_abandon);
     queue_.push_back({id, bytes, std::move(request)});
     queued_bytes_ += bytes;
     is_soonest = deadline < sweep_at_;
@@ -383,8 +402,8 @@ BatchClient::~BatchClient() {
   stream_->Stop();
 }
 
-void BatchClient::Send(Request request, env::Duration timeout, Callback done) {
-  absl::Status status = delegate_->Enqueue(std::move(request), timeout, done);
+void BatchClient::Send(Request request, env::Duration timeout, Callback done, bool may_abandon) {
+  absl::Status status = delegate_->Enqueue(std::move(request), timeout, done, may_abandon);
   if (!status.ok()) {
     std::move(done)(std::move(status));
     return;
@@ -392,6 +411,8 @@ void BatchClient::Send(Request request, env::Duration timeout, Callback done) {
   if (gated_ != nullptr) return gated_->Wake();
   stream_->Wake();
 }
+
+void BatchClient::Abandon() { delegate_->Abandon(); }
 
 size_t BatchClient::pending() const { return delegate_->pending(); }
 

@@ -57,7 +57,9 @@ class BatchClient {
   // Calls `done` exactly once: on the loop thread, or before Send returns when the request is
   // refused at once. A deadline that passes is noticed within 20 ms.
   // REQUIRES: the loop has not stopped.
-  void Send(Request request, env::Duration timeout, Callback done);
+  void Send(Request request, env::Duration timeout, Callback done, bool may_abandon = false);
+  // Lets the time run out for the requests that are not sent yet, or that `may_abandon`.
+  void Abandon();
 
   // Requests that wait for an answer.
   size_t pending() const;
