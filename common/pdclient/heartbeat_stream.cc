@@ -98,6 +98,8 @@ void HeartbeatStream::Look() {
     if (stalled_ != nullptr) stalled_->Increment();
     finder_->GiveUp(channel_);
     stream_->Restart();
+  } else if (finder_->IsReplaced(*channel_)) {
+    stream_->Restart();
   }
   KeepLooking();
 }

@@ -94,6 +94,32 @@ void LeaderFinder::GiveUp(const std::shared_ptr<rpc::Channel>& channel) {
   pool_->Forget(channel);
 }
 
+void LeaderFinder::Suspect(const std::shared_ptr<rpc::Channel>& channel) {
+  {
+    MutexLock lock(mutex_);
+    if (std::exchange(is_suspecting_, true)) return;
+  }
+  auto round = std::make_shared<Round>();
+  round->is_search = true;
+  round->done = [self = shared_from_this(),
+                 channel](const absl::StatusOr<pdpb::GetMembersResponse>& answer) {
+    MutexLock lock(self->mutex_);
+    self->is_suspecting_ = false;
+    if (!answer.ok() || answer->leader().client_urls_size() == 0 || self->leader_ != channel)
+      return;
+    const std::string address = StripScheme(answer->leader().client_urls(0));
+    if (address == channel->address()) return;
+    self->leader_ = self->pool_->Get(address);
+    ++self->leaders_left_;
+  };
+  Begin(round);
+}
+
+bool LeaderFinder::IsReplaced(const rpc::Channel& channel) {
+  MutexLock lock(mutex_);
+  return leader_ != nullptr && leader_->address() != channel.address();
+}
+
 void LeaderFinder::AskMembers(MembersCallback done) {
   auto round = std::make_shared<Round>();
   round->done = std::move(done);

@@ -47,6 +47,10 @@ class LeaderFinder final : public std::enable_shared_from_this<LeaderFinder> {
   // A stream on `channel` stalled, so its connection may be corrupt: looks for the leader again,
   // and uses a new connection to that member next time.
   void GiveUp(const std::shared_ptr<rpc::Channel>& channel);
+  // `channel` is slow to answer, so the members are asked whether another one leads by now.
+  void Suspect(const std::shared_ptr<rpc::Channel>& channel);
+  // Whether another member is known to lead.
+  bool IsReplaced(const rpc::Channel& channel);
   // The answer of a member that knows the leader or else of any; the first error when none answers.
   void AskMembers(MembersCallback done);
 
@@ -81,6 +85,7 @@ class LeaderFinder final : public std::enable_shared_from_this<LeaderFinder> {
   std::vector<std::string> learned_ ABSL_GUARDED_BY(mutex_);
   std::shared_ptr<rpc::Channel> leader_ ABSL_GUARDED_BY(mutex_);
   uint64_t leaders_left_ ABSL_GUARDED_BY(mutex_) = 0;
+  bool is_suspecting_ ABSL_GUARDED_BY(mutex_) = false;
   bool searching_ ABSL_GUARDED_BY(mutex_) = false;
   std::vector<ChannelCallback> waiting_ ABSL_GUARDED_BY(mutex_);
 };

@@ -13,6 +13,9 @@ namespace flotilla::pdclient {
 namespace {
 
 constexpr env::Duration kSweepInterval = std::chrono::milliseconds(50);
+// No successor is elected within the first second.
+constexpr int kSweepsUntilSuspicion = 16;
+constexpr int kSweepsBetweenQuestions = 4;
 
 }  // namespace
 
@@ -117,6 +120,7 @@ bool TsoStream::FillNext(Message* message) {
 void TsoStream::OnIncoming(Message* message) {
   const auto& response = *static_cast<pdpb::TsoResponse*>(message);
   if (given_up_) return;
+  quiet_sweeps_ = 0;
   const absl::Status status = HeaderStatus(response.header());
   const env::Instant now = loop_->clock().Now();
   Sent sent;
@@ -185,8 +189,22 @@ void TsoStream::GiveUpIfStalled() {
   stream_->Restart();
 }
 
+// A frozen leader breaks no stream, and the others replace it well before the stream times out.
+void TsoStream::LookForSuccessor() {
+  if (++quiet_sweeps_ < kSweepsUntilSuspicion || channel_ == nullptr || given_up_ ||
+      loop_->stopping())
+    return;
+  if (finder_->IsReplaced(*channel_)) {
+    given_up_ = true;
+    stream_->Restart();
+  } else if (quiet_sweeps_ % kSweepsBetweenQuestions == 0) {
+    finder_->Suspect(channel_);
+  }
+}
+
 void TsoStream::Sweep() {
   GiveUpIfStalled();
+  LookForSuccessor();
   std::vector<Callback<Timestamp>> expired;
   bool again = false;
   {

@@ -63,6 +63,7 @@ class TsoStream final : public rpc::StreamDelegate, public std::enable_shared_fr
   void ScheduleSweep();
   void Sweep();
   void GiveUpIfStalled();
+  void LookForSuccessor();
 
   rpc::EventLoop* const loop_;
   const std::shared_ptr<LeaderFinder> finder_;
@@ -74,6 +75,8 @@ class TsoStream final : public rpc::StreamDelegate, public std::enable_shared_fr
   rpc::StallWatch watch_;
   // The stream sent an unexpected response, or stalled, and is being closed.
   bool given_up_ = false;
+  // Sweeps since the last answer.
+  int quiet_sweeps_ = 0;
 
   Mutex mutex_;
   bool stopped_ ABSL_GUARDED_BY(mutex_) = false;
