@@ -1,5 +1,5 @@
-// A store behind a link of 256 kbit/s, which large writes and snapshots fill. It disturbs nobody,
-// whether it follows or leads: no one is elected, the leader stays, and writes go on. What was
+// A store behind a link of 256 kbit/s, which large writes and snapshots fill. As a follower it
+// causes no election. As the leader it hands over. Writes go on in both cases. What was
 // acknowledged is there in the end, on all replicas, and all is well when the link is wide again.
 //
 // Each node is in a network of its own (tests/cluster/chaos), so that it needs root, /dev/fuse, ip,
@@ -167,8 +167,7 @@ class NarrowLinkTest : public ::testing::Test {
     return RunShell("tc -s qdisc show | grep -A2 'qdisc tbf' | grep -q 'overlimits [1-9]'").code ==
            0;
   }
-  // With `store` behind a narrow link and writers at work nobody is a candidate, and the leader
-  // stays.
+  // With `store` behind a narrow link and writers at work there is an election only if it leads.
   void Narrow(const std::string& store) {
     SCOPED_TRACE(store + " is narrow");
     const std::string leader = Leader();
@@ -178,14 +177,16 @@ class NarrowLinkTest : public ::testing::Test {
     BulkWriters writers(&connection_->raw(), next_key_);
     const absl::Status narrow = cluster_->node(store).wire().SetRate(kKbit);
     ASSERT_TRUE(narrow.ok()) << narrow;
-    EXPECT_FALSE(Await(kNarrow,
-                       [&] {
-                         cluster_->Tend();
-                         return Elections(store) > elections;
-                       }))
+    const bool leads = store == leader;
+    EXPECT_EQ(Await(kNarrow,
+                    [&] {
+                      cluster_->Tend();
+                      return leads ? Leader() != store : Elections(store) > elections;
+                    }),
+              leads)
         << Elections(store) - elections << " elections; led by " << Leader();
     EXPECT_TRUE(WasFull());
-    EXPECT_EQ(Leader(), leader);
+    EXPECT_EQ(Leader() != leader, leads);
     ASSERT_TRUE(cluster_->node(store).wire().SetRate(0).ok());
     writers.Stop();
     next_key_ = writers.next();
@@ -194,7 +195,7 @@ class NarrowLinkTest : public ::testing::Test {
               << " writes acknowledged, " << Elections() - elections << " elections\n";
     EXPECT_GT(acknowledged_.size(), before);
     ASSERT_TRUE(cluster_->AwaitHealthy(kHealing)) << cluster_->StatusText();
-    EXPECT_EQ(Elections(), elections);
+    EXPECT_EQ(Elections() > elections, leads);
   }
   // A store misses so much that it needs a snapshot.
   void Miss(const std::string& store) {
@@ -234,7 +235,7 @@ class NarrowLinkTest : public ::testing::Test {
   std::vector<uint64_t> acknowledged_;
 };
 
-TEST_F(NarrowLinkTest, NobodyIsElectedAndNothingIsLost) {
+TEST_F(NarrowLinkTest, OnlyANarrowLeaderIsReplacedAndNothingIsLost) {
   Narrow(Follower());
   if (HasFatalFailure()) return;
   const std::string missing = Follower();

@@ -162,6 +162,7 @@ absl::Status Cluster::HealAll() {
     node->scheduler().Resume();
     for (const std::string_view stage : node->scheduler().StageNames()) {
       node->scheduler().HoldStage(stage, false);
+      node->scheduler().SlowStage(stage, {});
     }
   }
   for (auto& node : stores_) {
@@ -170,6 +171,7 @@ absl::Status Cluster::HealAll() {
     node->scheduler().Resume();
     for (const std::string_view stage : node->scheduler().StageNames()) {
       node->scheduler().HoldStage(stage, false);
+      node->scheduler().SlowStage(stage, {});
     }
   }
   for (auto& node : stores_) {

@@ -44,6 +44,7 @@ class Cluster {
 
   const Plan& plan() const { return plan_; }
   testing::SimWorld& world() { return world_; }
+  testing::FaultNetwork& network() { return network_; }
   Fabric& fabric() { return fabric_; }
   testing::Violations& violations() { return violations_; }
   RaftLogHistory& logs() { return logs_; }

@@ -49,7 +49,7 @@ void AddOptions(CLI::App& app, Arguments& arguments) {
   app.add_flag("--keep-going", arguments.keep_going,
                "With one process: go on behind seeds that break a promise");
   app.add_option("--profile", arguments.profile,
-                 "swarm, storm, quiet, moments, transactions or recovery")
+                 "swarm, storm, quiet, moments, transactions, recovery or lasting")
       ->capture_default_str();
   app.add_option("--edition", arguments.edition,
                  "What later editions of plans have added is not drawn: for seeds that were found "

@@ -326,6 +326,35 @@ void DrawSixteenthEdition(env::Random random, Profile profile, Plan& plan) {
   plan.faults.push_back({"neighbour", 2});
 }
 
+void MonitorHealth(Plan& plan) {
+  plan.store.core.pings_pd = true;
+  plan.store.core.host.monitors_health = plan.pd.replica.host.monitors_health = true;
+}
+
+// The bound on an outage is promised for default options, so no limit is made tiny.
+Plan DrawLasting(uint64_t seed) {
+  env::Random random = env::Random(seed).Fork("lasting");
+  Plan plan;
+  plan.seed = seed;
+  plan.has_lasting_fault = true;
+  plan.stores = OneOf(random, {3, 3, 4, 5});
+  plan.clients = 2;
+  plan.keys = 10;
+  plan.max_client_pause = milliseconds(OneOf(random, {100, 500}));
+  plan.max_drift_ppm = OneOf<int64_t>(random, {0, 45'000});
+  plan.network.max_delay = plan.fabric.max_delay = milliseconds(OneOf(random, {1, 10}));
+  plan.pd.replica.schedule.merge.enabled = false;
+  plan.pd.replica.schedule.gc.notice = seconds(0);
+  plan.store.core.snapshot.registry.root = "snapshot";
+  multiraft::HostConfig& host = plan.store.core.host;
+  host.raft_workers = OneOf(random, {1, 2});
+  host.apply_workers = OneOf(random, {1, 2});
+  host.hibernate_after_ticks = OneOf<uint32_t>(random, {0, 3, 30});
+  if (random.Chance(0.3)) plan.txn = {.clients = 1, .slots = 2, .max_pause = milliseconds(400)};
+  MonitorHealth(plan);
+  return plan;
+}
+
 }  // namespace
 
 absl::StatusOr<Profile> ProfileOf(std::string_view name) {
@@ -335,11 +364,15 @@ absl::StatusOr<Profile> ProfileOf(std::string_view name) {
   if (name == "moments") return Profile::kMoments;
   if (name == "transactions") return Profile::kTransactions;
   if (name == "recovery") return Profile::kRecovery;
-  return absl::InvalidArgumentError(fmt::format(
-      "there is no profile {}: take swarm, storm, quiet, moments, transactions or recovery", name));
+  if (name == "lasting") return Profile::kLasting;
+  return absl::InvalidArgumentError(
+      fmt::format("there is no profile {}: take swarm, storm, quiet, moments, transactions, "
+                  "recovery or lasting",
+                  name));
 }
 
 Plan Plan::Draw(uint64_t seed, Profile profile, int edition) {
+  if (profile == Profile::kLasting) return DrawLasting(seed);
   Plan plan = DrawFirstEdition(seed, profile);
   if (edition >= 2) DrawSecondEdition(env::Random(seed).Fork("plan 2"), profile, plan);
   plan.strikes_apart = edition >= 3;
@@ -364,6 +397,8 @@ Plan Plan::Draw(uint64_t seed, Profile profile, int edition) {
   if (edition >= 14) DrawFourteenthEdition(env::Random(seed).Fork("plan 14"), plan);
   if (edition >= 15) DrawFifteenthEdition(env::Random(seed).Fork("plan 15"), profile, plan);
   if (edition >= 16) DrawSixteenthEdition(env::Random(seed).Fork("plan 16"), profile, plan);
+  // The others stand for releases before 0.5.0.
+  if (edition >= 17 && env::Random(seed).Fork("plan 17").Chance(0.7)) MonitorHealth(plan);
   return plan;
 }
 

@@ -32,6 +32,8 @@ enum class Profile {
   // Like the last with fewer transactions, and always with a standby, a log, a table and a
   // database.
   kRecovery,
+  // Default options, and one fault that stays while every region must serve (availability.h).
+  kLasting,
 };
 
 // InvalidArgument: there is none of that name.
@@ -87,10 +89,11 @@ struct Plan {
   uint64_t keys = 50;
   TxnPlan txn;
   double query_share = 0;
+  bool has_lasting_fault = false;
 
   // Plans have editions: what a later one has added is drawn apart, so that a seed of an earlier
   // edition still has the plan that it had.
-  static constexpr int kEdition = 16;
+  static constexpr int kEdition = 17;
   static Plan Draw(uint64_t seed, Profile profile, int edition = kEdition);
   // In a few lines, for people.
   std::string Describe() const;

@@ -84,6 +84,11 @@ void Simulation::StartTransactions() {
 
 void Simulation::Safety() {
   cluster_.BeginFaults();
+  if (plan_.has_lasting_fault) {
+    availability_ = std::make_unique<Availability>(&cluster_);
+    ++report_.faults[availability_->Run(faulty_)];
+    return availability_.reset();
+  }
   const env::Instant end = cluster_.world().now() + faulty_;
   const auto longest = static_cast<uint64_t>(plan_.max_fault_pause.count());
   while (cluster_.world().now() < end && cluster_.violations().empty()) {
@@ -99,6 +104,7 @@ void Simulation::RunFor(env::Duration time) {
     cluster_.BuryTheDead();
     if (txn_clients_ != nullptr) txn_clients_->Look();
     if (feed_clients_ != nullptr) feed_clients_->Look();
+    if (availability_ != nullptr) availability_->Look();
     if (cluster_.world().steps() > kMaxSteps) {
       cluster_.violations().Add(fmt::format("resources: more than {} steps", kMaxSteps));
       return;

@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "tests/sim/availability.h"
 #include "tests/sim/check/check.h"
 #include "tests/sim/cluster.h"
 #include "tests/sim/driver.h"
@@ -82,6 +83,7 @@ class Simulation {
   // Null: the plan has none.
   std::unique_ptr<TxnClients> txn_clients_;
   std::unique_ptr<FeedClients> feed_clients_;
+  std::unique_ptr<Availability> availability_;
 };
 
 }  // namespace flotilla::sim

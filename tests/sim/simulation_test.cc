@@ -195,5 +195,14 @@ TEST(SimulationTest, TransactionsAreAtomicAndIsolated) {
   EXPECT_GT(done["txn crash probe"], seeds / 5);
 }
 
+TEST(SimulationTest, EveryRegionServesDuringAnyLastingFault) {
+  const uint64_t first = FromEnvironment("FLOTILLA_FIRST_SEED", 1);
+  const uint64_t seeds = 2 * LastingFaults().size() * FromEnvironment("FLOTILLA_SEEDS", 500) / 100;
+  for (uint64_t seed = first; seed <= first + seeds; ++seed) {
+    const Report report = RunSeed(seed, Profile::kLasting, seconds(20));
+    ASSERT_TRUE(report.violations.empty()) << TextOf(report);
+  }
+}
+
 }  // namespace
 }  // namespace flotilla::sim

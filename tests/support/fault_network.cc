@@ -107,7 +107,7 @@ void FaultNetwork::Send(net::Envelope envelope) {
            envelope.message.from != envelope.message.to))
         << "region " << envelope.region_id << ": a message from peer " << envelope.message.from
         << " to peer " << envelope.message.to;
-    if (tap_) tap_(envelope);
+    if (tap_ && !net::IsProbe(envelope)) tap_(envelope);
     if (passes_ && !passes_(envelope)) return;
     if (faults_.replay > 0) {
       Remember(envelope);
@@ -133,6 +133,7 @@ void FaultNetwork::Post(const net::Envelope& envelope) {
            std::chrono::nanoseconds(BytesOf(envelope) * 1'000'000'000 / faults_.bytes_per_second);
     leaves = busy;
   }
+  if (faults_.further_delay) leaves += faults_.further_delay(envelope);
   on_the_way_.emplace(leaves + delay, envelope);
 }
 

@@ -34,6 +34,8 @@ struct NetworkFaults {
   env::Duration max_delay = std::chrono::microseconds(50);
   // Of each link; what would wait for it for longer than kLongestQueue is lost. 0: any number.
   uint64_t bytes_per_second = 0;
+  // It is added to the delay of each message; null: none.
+  std::function<env::Duration(const net::Envelope&)> further_delay = nullptr;
 };
 
 class FaultNetwork final : public env::Stage {

@@ -87,6 +87,12 @@ void SimScheduler::DelayStages(std::string_view prefix, env::Duration delay) {
   }
 }
 
+void SimScheduler::SlowStage(std::string_view name, env::Duration latency) {
+  for (auto& slot : slots_) {
+    if (slot->name() == name) slot->SetLatency(latency);
+  }
+}
+
 void SimScheduler::RunStage(std::string_view name) {
   for (auto& slot : slots_) {
     if (slot->name() == name && slot->CanRun(world_->now())) slot->Run();

@@ -95,6 +95,8 @@ class SimScheduler final : public env::Scheduler, public env::Clock {
   void HoldStage(std::string_view name, bool hold);
   // The stages whose names begin with `prefix` do not run for so long.
   void DelayStages(std::string_view prefix, env::Duration delay);
+  // The stage of that name runs only so long after it was woken, like one with a slow disk.
+  void SlowStage(std::string_view name, env::Duration latency);
   // The name of the stage that is running; empty if none is.
   std::string_view running_stage() const { return running_stage_; }
   // One run of the stage right now, if it has something to do.
@@ -105,7 +107,12 @@ class SimScheduler final : public env::Scheduler, public env::Clock {
   class Slot final : public env::Waker {
    public:
     Slot(env::Stage* stage, SimScheduler* process) : stage_(stage), process_(process) {}
-    void Wake() override { woken_ = true; }
+    void Wake() override {
+      woken_ = true;
+      if (latency_.count() > 0 && not_before_ <= process_->world_->now())
+        Delay(process_->world_->now() + latency_);
+    }
+    void SetLatency(env::Duration latency) { latency_ = latency; }
     // At that time of the world's.
     bool CanRun(env::Instant now) const {
       return !held_ && (woken_ || due_ <= now) && not_before_ <= now;
@@ -129,6 +136,7 @@ class SimScheduler final : public env::Scheduler, public env::Clock {
     env::Instant due_ = env::Instant::max();
     env::Instant looks_at_ = env::Instant::max();
     env::Instant not_before_{};
+    env::Duration latency_{};
   };
   bool runs() const { return running_ && !paused_; }
   const std::vector<std::unique_ptr<Slot>>& slots() const { return slots_; }
