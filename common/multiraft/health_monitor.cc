@@ -10,6 +10,7 @@ namespace {
 // A successor's recent stalls are shorter than this host's by this factor. Under a common cause all
 // hosts stall in turn, and moving leaders would only add work.
 constexpr uint64_t kClearlyBetter = 4;
+constexpr uint64_t kPdPatienceMs = 3000;
 // These two are counted in election timeouts.
 constexpr uint64_t kStallPeriod = 10;
 constexpr uint64_t kSyncMemory = 30;
@@ -38,6 +39,12 @@ uint64_t HealthMonitor::Stall::Update(const StageState& now) {
   ticks = last.has_work && now.has_work && now.steps == last.steps ? ticks + 1 : 0;
   last = now;
   return ticks;
+}
+
+uint64_t HealthMonitor::RecentMaximum::Update(uint64_t value, bool begins_period) {
+  if (begins_period) previous = std::exchange(present, 0);
+  present = std::max(present, value);
+  return std::max(present, previous);
 }
 
 // A link is compared with its own best time, because a distant zone is no fault.
@@ -74,14 +81,15 @@ void HealthMonitor::MeasureStalls(const Readings& readings) {
   appliers_.resize(readings.appliers.size());
   for (size_t i = 0; i < appliers_.size(); ++i)
     apply = std::max(apply, appliers_[i].Update(readings.appliers[i]));
-  auto& [present, previous] = longest_stalls_;
-  if (tick_ % (kStallPeriod * config_->election_timeout_ticks) == 0)
-    previous = std::exchange(present, 0);
-  present = std::max({present, log, apply, raft});
+  const bool begins_period = tick_ % (kStallPeriod * config_->election_timeout_ticks) == 0;
   symptoms_.set_log_stall_ms(MillisOf(log));
   symptoms_.set_apply_stall_ms(MillisOf(apply));
   symptoms_.set_raft_stall_ms(MillisOf(raft));
-  symptoms_.set_recent_stall_ms(MillisOf(std::max(present, previous)));
+  symptoms_.set_recent_stall_ms(
+      MillisOf(recent_stalls_.Update(std::max({log, apply, raft}), begins_period)));
+  if (!pd_silent_for_.has_value()) return;
+  symptoms_.set_recent_pd_silence_ms(
+      MillisOf(recent_pd_silences_.Update(++*pd_silent_for_, begins_period)));
 }
 
 void HealthMonitor::MeasureSyncs(env::Duration fastest) {
@@ -133,8 +141,16 @@ std::shared_ptr<const Handicap> HealthMonitor::FindHandicap() const {
     handicap.blocked[id] = partner.blocked_for;
     if (handicap.stall.empty()) lasted_ms = std::max(lasted_ms, MillisOf(partner.blocked_for));
   }
-  if (handicap.stall.empty() && handicap.blocked.empty()) return nullptr;
+  const bool lacks_only_pd = handicap.stall.empty() && handicap.blocked.empty();
+  if (lacks_only_pd) {
+    // A leader needs timestamps for transactions and feeds, and PD cannot tell it to hand over.
+    lasted_ms = MillisOf(pd_silent_for_.value_or(0));
+    if (lasted_ms < std::max(kPdPatienceMs, MillisOf(timeout))) return nullptr;
+    handicap.stall = "it does not reach PD";
+  }
   for (const auto& [id, partner] : partners_) {
+    const uint64_t its_silence_ms = partner.symptoms.recent_pd_silence_ms();
+    if (lacks_only_pd && (its_silence_ms == 0 || its_silence_ms > kPdPatienceMs / 2)) continue;
     if (partner.alive_until >= tick_ && partner.symptoms.blocked_ms() < MillisOf(timeout) &&
         partner.symptoms.recent_stall_ms() <= lasted_ms / kClearlyBetter) {
       handicap.successors.insert(id);
@@ -186,6 +202,11 @@ void HealthMonitor::OnProbe(const net::Envelope& envelope, env::Instant now) {
     // Entries would add the time of their queue, and the first echo may be for an earlier process.
     partner.AddRoundTrip(elapsed_us - std::clamp<int64_t>(probe.held_us(), 0, elapsed_us));
   }
+}
+
+void HealthMonitor::OnPdAnswered() {
+  MutexLock lock(mutex_);
+  pd_silent_for_ = 0;
 }
 
 void HealthMonitor::TakeContacts(Contacts& contacts) {

@@ -13,6 +13,7 @@
 #include <deque>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string_view>
 #include <utility>
@@ -27,7 +28,7 @@ namespace flotilla::multiraft {
 
 // What keeps this host from serving as a leader.
 struct Handicap {
-  // Which of its stages has stopped, in words. Empty: none has.
+  // What has stopped, in words. Empty: only some links have.
   std::string_view stall;
   // For so many ticks these partners have been alive, but out of the reach of entries.
   std::map<StoreId, uint64_t> blocked;
@@ -63,6 +64,7 @@ class HealthMonitor {
   // Returns the probes to send.
   std::vector<net::Envelope> Tick(const Readings& readings, env::Instant now);
   void OnProbe(const net::Envelope& envelope, env::Instant now);
+  void OnPdAnswered();
   // Empties `contacts`.
   void TakeContacts(Contacts& contacts);
 
@@ -77,6 +79,13 @@ class HealthMonitor {
 
     StageState last;
     uint64_t ticks = 0;
+  };
+  struct RecentMaximum {
+    // Returns the largest value of the present period and of the previous one.
+    uint64_t Update(uint64_t value, bool begins_period);
+
+    uint64_t present = 0;
+    uint64_t previous = 0;
   };
   // One of the two connections to a partner.
   struct Lane {
@@ -113,8 +122,10 @@ class HealthMonitor {
   uint64_t tick_ ABSL_GUARDED_BY(mutex_) = 0;
   Stall log_ ABSL_GUARDED_BY(mutex_);
   std::vector<Stall> appliers_ ABSL_GUARDED_BY(mutex_);
-  // The longest stalls of the present period and of the previous one.
-  std::array<uint64_t, 2> longest_stalls_ ABSL_GUARDED_BY(mutex_) = {};
+  RecentMaximum recent_stalls_ ABSL_GUARDED_BY(mutex_);
+  RecentMaximum recent_pd_silences_ ABSL_GUARDED_BY(mutex_);
+  // In ticks. A member of PD has none.
+  std::optional<uint64_t> pd_silent_for_ ABSL_GUARDED_BY(mutex_);
   // The fastest sync of each recent election timeout that had any, by the number of that timeout.
   std::map<uint64_t, env::Duration> syncs_ ABSL_GUARDED_BY(mutex_);
   std::map<StoreId, Partner> partners_ ABSL_GUARDED_BY(mutex_);

@@ -296,6 +296,8 @@ QueueLengths Host::Queues() const { return impl_->Queues(); }
 
 liveness::v1::ServerHealth Host::Health() const { return impl_->health().Report(); }
 
+void Host::OnPdAnswered() { impl_->health().OnPdAnswered(); }
+
 double Host::SlowScore() { return impl_->log_writer().SlowScoreNow(); }
 
 void Host::Inspect(RegionId region_id,

@@ -211,6 +211,8 @@ class Host final : public Replicator {
   double SlowScore();
   // It has no symptoms without HostConfig::monitors_health.
   liveness::v1::ServerHealth Health() const;
+  // A store calls it twice a second. If that ends only here, its leaders resign.
+  void OnPdAnswered();
   // Thread-safe. The numbers are not read at the same moment.
   QueueLengths Queues() const;
   void Inspect(RegionId region_id, absl::AnyInvocable<void(absl::StatusOr<GroupStatus>) &&> done);

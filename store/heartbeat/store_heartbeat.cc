@@ -77,7 +77,10 @@ void StoreHeartbeat::Ping() {
   {
     MutexLock lock(pings_->mutex);
     if (std::exchange(pings_->is_open, true)) return;
-    if (options_.health) AddHealth(options_.health(), pings_->missed_stores, request);
+    if (options_.host != nullptr) {
+      if (pings_->was_answered) options_.host->OnPdAnswered();
+      AddHealth(options_.host->Health(), pings_->missed_stores, request);
+    }
   }
   request.set_started_at_ms(started_ms_);
   request.set_store_id(store_id_.value());
@@ -87,6 +90,7 @@ void StoreHeartbeat::Ping() {
       [pings = pings_](const absl::StatusOr<PingResponse>& response) {
         MutexLock lock(pings->mutex);
         pings->is_open = false;
+        pings->was_answered = response.ok();
         if (!response.ok()) return;
         pings->missed_stores = {response->missed_stores().begin(), response->missed_stores().end()};
       });

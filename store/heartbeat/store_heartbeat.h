@@ -17,9 +17,9 @@
 #include "common/env/fail_stop.h"
 #include "common/env/stage.h"
 #include "common/metrics/registry.h"
+#include "common/multiraft/host.h"
 #include "common/pdclient/pd_client.h"
 #include "common/raftlog/log_engine.h"
-#include "flotilla/liveness.pb.h"
 #include "store/heartbeat/pd_poller.h"
 #include "store/region/region_index.h"
 
@@ -41,8 +41,8 @@ struct StoreHeartbeatOptions {
   bool pings = false;
   // May be empty.
   OnStoreRemoved on_removed = nullptr;
-  // Pings carry its result. May be empty.
-  std::function<liveness::v1::ServerHealth()> health = nullptr;
+  // Pings carry its health, and it learns of their answers. May be null.
+  multiraft::Host* host = nullptr;
 };
 
 // The stage that sends this store's heartbeats to PD.
@@ -70,6 +70,7 @@ class StoreHeartbeat final : public env::Stage {
   struct Pings {
     Mutex mutex;
     bool is_open ABSL_GUARDED_BY(mutex) = false;
+    bool was_answered ABSL_GUARDED_BY(mutex) = false;
     std::set<uint64_t> missed_stores ABSL_GUARDED_BY(mutex);
   };
 

@@ -96,5 +96,22 @@ TEST_F(HealthMonitorTest, ProbesEndWithTheLastCommonGroup) {
   EXPECT_TRUE(on_the_way_.empty());
 }
 
+TEST_F(HealthMonitorTest, OnlyAPartnerThatHasNotLostPdSucceedsOneThatHas) {
+  const auto pass = [&](int seconds, bool other_reaches_pd) {
+    for (int i = 0; i < 2 * seconds; ++i) {
+      if (other_reaches_pd) two_.monitor.OnPdAnswered();
+      Ticks(5);
+    }
+  };
+  one_.monitor.OnPdAnswered();
+  two_.monitor.OnPdAnswered();
+  pass(4, false);
+  pass(2, true);
+  ASSERT_NE(one_.monitor.handicap(), nullptr);
+  EXPECT_TRUE(one_.monitor.handicap()->successors.empty());
+  pass(20, true);
+  EXPECT_TRUE(one_.monitor.handicap()->successors.contains(StoreId(2)));
+}
+
 }  // namespace
 }  // namespace flotilla::multiraft

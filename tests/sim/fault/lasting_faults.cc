@@ -103,7 +103,7 @@ constexpr LastingFault kLastingFaults[] = {
      [](Cluster& cluster, const Victim& it) {
        CutBothWays(cluster, it.host, PeersOf(cluster, it).back());
      }},
-    {"cut-from-pd", CutFromPd, Verdict::kNamed},
+    {"cut-from-pd", CutFromPd, Verdict::kOutlier},
     {"log-hangs", HangLog, Verdict::kOutlier, Verdict::kOutlier},
     {"log-hangs-without-pd",
      [](Cluster& cluster, const Victim& it) {
