@@ -178,7 +178,7 @@ class NarrowLinkTest : public ::testing::Test {
     const absl::Status narrow = cluster_->node(store).wire().SetRate(kKbit);
     ASSERT_TRUE(narrow.ok()) << narrow;
     const bool leads = store == leader;
-    EXPECT_EQ(Await(leads ? kHealing : kNarrow,
+    EXPECT_EQ(Await(kNarrow,
                     [&] {
                       cluster_->Tend();
                       return leads ? Leader() != store : Elections(store) > elections;
