@@ -39,6 +39,7 @@
 #include "pd/member/replica.h"
 #include "pd/recovery/recovery_api.h"
 #include "pd/recovery_order.h"
+#include "pd/service/forwarding.h"
 #include "pd/service/member_report.h"
 #include "pd/service/pd_service.h"
 #include "pd/storage.h"
@@ -149,6 +150,7 @@ class Pd::Impl {
     std::unique_ptr<diagnostics::DebugService> debug;
     std::unique_ptr<http::Server> server;
   } http_;
+  std::shared_ptr<rpc::Forwarder> forwarder_;
   std::unique_ptr<rpc::Server> server_;
 };
 
@@ -367,6 +369,12 @@ absl::Status Pd::Impl::StartServer() {
   options.users = users_.get();
   server_ = std::make_unique<rpc::Server>(std::move(options), &loop_, &metrics_);
   server_->ShareWith(http_.server.get());
+  forwarder_ = MakeForwarder({.loop = &loop_,
+                              .pool = &channels_,
+                              .metrics = &metrics_,
+                              .is_enabled = config_.server.forwarding},
+                             replica_.get());
+  forwarder_->Bind(*server_);
   leading_.service->Bind(*server_);
   entry_.founding->Bind(*server_);
   storage_.keeper->Bind(*server_);
@@ -430,6 +438,7 @@ void Pd::Impl::AwaitSuccessor(env::Instant deadline) {
 void Pd::Impl::Drain(env::Duration limit) {
   const env::Instant end = clock_.Now() + limit;
   server_->SetServing(false);
+  forwarder_->Drain();
   http_.debug->Stop();
   if (replica_->members().conf_state().voters.size() > 1) {
     replica_->TransferLeadershipAway();

@@ -315,6 +315,7 @@ void Store::Impl::AddDebugService() {
 }
 
 absl::Status Store::Impl::Serve() {
+  serving_->forwarder->Bind(serving_->server);
   storage_.keeper->Bind(serving_->server);
   diagnostics::BindDiagnostics(serving_->server, config_.data_dir, storage_.disk.get());
   AddDebugService();
@@ -361,6 +362,7 @@ void Store::Impl::Drain(env::Duration limit) {
   const env::Instant begin = base_.clock.Now();
   serving_->debug->Stop();
   LOG_INFO("store {}: transferring its leaderships", storage_.identity.store_id);
+  serving_->forwarder->Drain();
   size_t led = HandOver();
   // If all stores stop, there is no successor. But a transfer that fails is tried again only after
   // an election timeout.

@@ -36,6 +36,7 @@
 #include "store/file_writer.h"
 #include "store/paced_scrub.h"
 #include "store/pd_address_book.h"
+#include "store/service/forwarding.h"
 #include "store/service/inspection_api.h"
 #include "store/snapshot/grpc_snapshot.h"
 #include "store/store_core.h"
@@ -141,6 +142,11 @@ struct Serving {
             &base.metrics, &core->host().gates().requests),
         inspection(&core->index(), &core->host(), &base.metrics, &base.clock, ApiVersionOf(config),
                    core->entrance().methods()),
+        forwarder(MakeForwarder({.loop = &base.loop,
+                                 .pool = &base.pool,
+                                 .metrics = &base.metrics,
+                                 .is_enabled = config.server.forwarding},
+                                config.advertised.address, &base.pd, &core->cluster_version())),
         server(ServerOptionsOf(config, base.guard, base.users.get(), &core->in_flight(),
                                base.further_loops),
                &base.loop, &base.metrics),
@@ -153,6 +159,7 @@ struct Serving {
   rpc::RaftReceiver raft_receiver;
   InspectionApi inspection;
   std::optional<diagnostics::DebugService> debug;
+  const std::shared_ptr<rpc::Forwarder> forwarder;
   rpc::Server server;
   http::Server http;
 };

@@ -106,6 +106,8 @@ inline constexpr Feature kDeletedUsers{kRelease0_5, "the names of deleted users"
 inline constexpr Feature kIssuerUrls{kRelease0_5, "issuers whose keys PD fetches"};
 inline constexpr Feature kUserBarriers{kRelease0_5, "GC barriers that hold back single keyspaces"};
 inline constexpr Feature kUserRoles{kRelease0_5, "users with a role"};
+// An older server would give a forwarded call the rights of the server that forwards it.
+inline constexpr Feature kForwarding{kRelease0_5, "forwarded calls"};
 
 }  // namespace features
 

@@ -15,6 +15,10 @@ void AddConnectionLimits(OptionSet& options, ConnectionLimits& limits) {
                "connect. 0: three quarters of server.max-connections.",
                "connections"},
               {0, 1'000'000});
+  options.Add(
+      &limits.forwarding,
+      {"server.forwarding",
+       "Forward calls to other servers of the cluster, for clients that cannot reach them."});
 }
 
 }  // namespace flotilla::config

@@ -11,10 +11,10 @@ namespace flotilla::config {
 struct ConnectionLimits {
   size_t max_connections = 10'000;
   size_t max_connections_per_address = 0;  // 0: three quarters of `max_connections`.
+  bool forwarding = true;
 };
 
-// As server.max-connections and server.max-connections-per-address. `limits` must outlive
-// `options`.
+// Adds them to the section "server". `limits` must outlive `options`.
 void AddConnectionLimits(OptionSet& options, ConnectionLimits& limits);
 
 }  // namespace flotilla::config

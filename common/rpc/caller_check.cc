@@ -18,6 +18,7 @@
 #include "common/base/bytes.h"
 #include "common/base/log.h"
 #include "common/base/status_macros.h"
+#include "flotilla/forwarding.pb.h"
 
 namespace flotilla::rpc {
 namespace {
@@ -60,6 +61,10 @@ absl::StatusOr<auth::CallerPtr> CallerCheck::Check(const Method& method,
                                                    bool is_open) {
   if (guard_.access == nullptr) return nullptr;
   absl::StatusOr<auth::CallerPtr> caller = Identify(context, is_open);
+  if (const std::string_view header = HeaderOf(context, kCallerHeader);
+      caller.ok() && !header.empty()) [[unlikely]] {
+    caller = ForwardedCaller(**caller, header, *guard_.access);
+  }
   absl::Status status =
       caller.ok() ? (*caller)->CheckCall(method.name, method.callers) : caller.status();
   if (status.ok()) return caller;
@@ -77,6 +82,12 @@ bool CallerCheck::IsCurrent(const auth::Caller& caller) const {
 
 std::string CallerCheck::AddressOf(const grpc::ServerContext& context) {
   return AddressIn(context.peer());
+}
+
+std::string_view CallerCheck::HeaderOf(const grpc::ServerContext& context, std::string_view name) {
+  const auto found = context.client_metadata().find({name.data(), name.size()});
+  if (found == context.client_metadata().end()) return "";
+  return {found->second.data(), found->second.size()};
 }
 
 absl::StatusOr<auth::CallerPtr> CallerCheck::IdentifyByToken(std::string_view authorization,
@@ -105,7 +116,7 @@ absl::StatusOr<auth::CallerPtr> CallerCheck::IdentifyByToken(std::string_view au
 absl::StatusOr<auth::CallerPtr> CallerCheck::Identify(const grpc::ServerContext& context,
                                                       bool is_open) {
   if (users_ != nullptr) {
-    const auto header = context.client_metadata().find("authorization");
+    const auto header = context.client_metadata().find(kTokenHeader);
     if (header != context.client_metadata().end()) {
       return IdentifyByToken({header->second.data(), header->second.size()}, is_open);
     }
@@ -165,6 +176,30 @@ void CallerCheck::Look(Known& known) const {
   }
   known.health = known.certificate->Check(tls::PeerCertificate::End::kClient, material->ca, now);
   known.checked_by = material;
+}
+
+Headers HeadersForCaller(const auth::Caller* caller, std::string token) {
+  if (caller == nullptr) return {};
+  if (!token.empty()) return {{kTokenHeader, std::move(token)}};
+  forwarding::v1::Caller shown;
+  for (const std::string& name : caller->credentials.names) shown.add_names(name);
+  shown.set_serial(caller->credentials.serial);
+  return {{kCallerHeader, shown.SerializeAsString()}};
+}
+
+absl::StatusOr<auth::CallerPtr> ForwardedCaller(const auth::Caller& sender, std::string_view header,
+                                                const tls::AccessPolicy& policy) {
+  // Stores never forward to PD, so a store's key cannot administer the cluster.
+  const auth::Callers proxies =
+      policy.self() == tls::Role::kPd ? auth::kPdMembers : auth::kPdMembers | auth::kStores;
+  forwarding::v1::Caller shown;
+  if (!sender.MayCall(proxies) || !shown.ParseFromString(std::string(header))) {
+    return absl::PermissionDeniedError(
+        fmt::format("\"{}\" may not forward calls to this server", absl::CHexEscape(sender.name)));
+  }
+  auth::Credentials credentials{{shown.names().begin(), shown.names().end()}, shown.serial()};
+  if (!credentials.names.empty()) credentials.roles = policy.RolesOf(credentials.names);
+  return auth::Identify(sender.directory, std::move(credentials));
 }
 
 std::string CallerNameOf(const StreamControl& stream) {

@@ -25,6 +25,7 @@
 #include "common/env/clock.h"
 #include "common/env/log_window.h"
 #include "common/metrics/registry.h"
+#include "common/rpc/channel.h"
 #include "common/rpc/method_binder.h"
 #include "common/rpc/new_connections.h"
 #include "common/rpc/stream.h"
@@ -65,6 +66,8 @@ class CallerCheck {
 
   // "127.0.0.1:1234".
   static std::string AddressOf(const grpc::ServerContext& context);
+  // Empty: the call has no such header.
+  static std::string_view HeaderOf(const grpc::ServerContext& context, std::string_view name);
 
  private:
   struct Known {
@@ -101,6 +104,16 @@ class CallerCheck {
   std::unordered_map<std::string, auth::CallerPtr, Hash, std::equal_to<>> by_token_;
   size_t token_bytes_ = 0;
 };
+
+// A server that forwards a call passes on its token, or else what its certificate says.
+inline constexpr char kTokenHeader[] = "authorization";
+inline constexpr char kCallerHeader[] = "flotilla-caller-bin";
+// `caller` is null without TLS. `token` is the value of kTokenHeader.
+Headers HeadersForCaller(const auth::Caller* caller, std::string token);
+// Returns the caller that `header`, the value of kCallerHeader, describes. PermissionDenied:
+// `sender` is no server that may forward to this one.
+absl::StatusOr<auth::CallerPtr> ForwardedCaller(const auth::Caller& sender, std::string_view header,
+                                                const tls::AccessPolicy& policy);
 
 // Empty without TLS. For the shares of what callers have in common (common/base/fair_shares.h).
 std::string CallerNameOf(const StreamControl& stream);

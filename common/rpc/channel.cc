@@ -72,9 +72,29 @@ constexpr char kPayload[] = "flotilla/not-executed";
 Channel::Channel(std::string address, const ChannelOptions& options)
     : address_(std::move(address)), options_(options) {}
 
+Channel::Channel(std::string address, std::shared_ptr<Channel> proxy)
+    : address_(std::move(address)),
+      options_(proxy->options_),
+      carrier_(std::move(proxy)),
+      is_detour_(true) {}
+
+Channel::Channel(std::shared_ptr<Channel> carrier, Headers headers)
+    : address_(carrier->address_),
+      options_(carrier->options_),
+      carrier_(std::move(carrier)),
+      headers_(std::move(headers)) {}
+
 Channel::~Channel() = default;
 
+Channel::Hop Channel::FirstHop(std::string_view method, bool is_stream) const {
+  if (!is_detour_) return {address_, method, headers_};
+  return {carrier_->address(),
+          is_stream ? kForwardStream : kForwardCall,
+          {{kForwardToHeader, address_}, {kForwardMethodHeader, std::string(method)}}};
+}
+
 std::shared_ptr<grpc::Channel> Channel::grpc_channel() const {
+  if (carrier_ != nullptr) return carrier_->grpc_channel();
   std::shared_ptr<const tls::Material> material = credentials();
   MutexLock lock(mutex_);
   if (line_.channel == nullptr || material != made_with_) {
@@ -104,6 +124,7 @@ absl::Status Channel::RetryableIfRenewed(absl::Status status, const tls::Materia
 }
 
 bool Channel::IsDisconnected() const {
+  if (carrier_ != nullptr) return carrier_->IsDisconnected();
   MutexLock lock(mutex_);
   return line_.channel != nullptr && line_.State() != GRPC_CHANNEL_READY;
 }

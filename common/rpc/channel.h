@@ -11,6 +11,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "common/base/mutex.h"
@@ -45,15 +46,38 @@ struct ChannelOptions {
   bool probes_bandwidth = true;
 };
 
+using Headers = std::vector<std::pair<std::string, std::string>>;
+
+// See proto/flotilla/forwarding.proto.
+inline constexpr char kForwardCall[] = "flotilla.forwarding.v1.Forwarding/Call";
+inline constexpr char kForwardStream[] = "flotilla.forwarding.v1.Forwarding/Stream";
+inline constexpr char kForwardToHeader[] = "flotilla-forward-to";
+inline constexpr char kForwardMethodHeader[] = "flotilla-forward-method";
+
 // One connection, made when first used and again when lost. Responses may be as large as the server
 // makes them. Thread-safe.
 class Channel {
  public:
   // `address`: host:port. Channels share no connections.
   Channel(std::string address, const ChannelOptions& options);
+  // A detour: the server of `proxy` forwards its calls to `address`.
+  Channel(std::string address, std::shared_ptr<Channel> proxy);
+  // It shares the connection of `carrier`, and adds `headers` to each call.
+  Channel(std::shared_ptr<Channel> carrier, Headers headers);
   ~Channel();
 
   const std::string& address() const { return address_; }
+  // Empty unless it is a detour.
+  std::string proxy() const { return is_detour_ ? carrier_->address() : ""; }
+
+  // How a call travels.
+  struct Hop {
+    std::string_view address;
+    std::string_view method;
+    Headers headers;
+  };
+  Hop FirstHop(std::string_view method, bool is_stream) const;
+
   // Made by the first call: where nothing goes through gRPC, a channel is an address. Replaced when
   // the identity has changed, and about once a second while connecting fails: gRPC looks a name up
   // again only after a while, which grows to minutes when it had no address. Calls under way stay
@@ -86,6 +110,10 @@ class Channel {
 
   const std::string address_;
   const ChannelOptions options_;
+  // Null: it has a connection of its own.
+  const std::shared_ptr<Channel> carrier_;
+  const Headers headers_;
+  const bool is_detour_ = false;
   const env::SystemClock clock_;
   mutable Mutex mutex_;
   mutable Line line_ ABSL_GUARDED_BY(mutex_);

@@ -10,6 +10,7 @@
 
 #include <memory>
 #include <string>
+#include <string_view>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
@@ -28,6 +29,11 @@ class Origin {
   virtual ~Origin() = default;
   // The caller's host and port. Any thread may ask.
   virtual std::string address() const = 0;
+  // These two are for the thread that has called the handler. An absent header is empty.
+  virtual std::string Metadata(std::string_view key) const = 0;
+  // The answer will be another server's, so the client also learns of MarkNotExecuted. `room` is
+  // kept until the answer has left.
+  virtual void OnForwarded(std::shared_ptr<void> room) = 0;
 };
 
 // What a handler gets in place of Done if it looks at the caller.

@@ -25,6 +25,12 @@ namespace {
 using MessageLite = google::protobuf::MessageLite;
 using Stub = grpc::TemplatedGenericStub<MessageLite, MessageLite>;
 
+// Adds the headers, and returns the path.
+std::string Address(const Channel::Hop& hop, grpc::ClientContext& context) {
+  for (const auto& [name, value] : hop.headers) context.AddMetadata(name, value);
+  return "/" + std::string(hop.method);
+}
+
 // One object a call, which the completion queue holds until the call is over.
 class ClientCall final : public Completion, public GrpcEventLoop::Operation {
  public:
@@ -35,13 +41,13 @@ class ClientCall final : public Completion, public GrpcEventLoop::Operation {
         response_(std::move(response)),
         done_(std::move(done)) {}
 
-  void Start(const std::string& path, const google::protobuf::Message& request,
+  void Start(const Channel::Hop& hop, const google::protobuf::Message& request,
              const CallOptions& options) {
     context_.set_deadline(gpr_time_add(gpr_now(GPR_CLOCK_MONOTONIC),
                                        gpr_time_from_nanos(options.timeout.count(), GPR_TIMESPAN)));
     context_.set_wait_for_ready(options.wait_for_ready);
     Stub stub(channel_->grpc_channel());
-    reader_ = stub.PrepareUnaryCall(&context_, path, request, loop_->queue());
+    reader_ = stub.PrepareUnaryCall(&context_, Address(hop, context_), request, loop_->queue());
     reader_->StartCall();
     reader_->Finish(response_.get(), &status_, HandOver());
   }
@@ -82,10 +88,10 @@ class ClientStream final : public StreamControl,
         incoming_(handler_->NewIncoming()),
         outgoing_(handler_->NewOutgoing()) {}
 
-  void Start(const std::string& path) {
+  void Start(const Channel::Hop& hop) {
     self_ = shared_from_this();
     Stub stub(channel_->grpc_channel());
-    stream_ = stub.PrepareCall(context_.get(), path, loop_->queue());
+    stream_ = stub.PrepareCall(context_.get(), Address(hop, *context_), loop_->queue());
     stream_->StartCall(started_.HandOver());
   }
 
@@ -119,6 +125,7 @@ class ClientStream final : public StreamControl,
     bool reading = false;
     bool writing = false;
     bool write_failed = false;
+    bool half_closed = false;
     bool broken = false;
     bool finishing = false;
   };
@@ -184,6 +191,10 @@ class ClientStream final : public StreamControl,
       stream_->Write(*outgoing_, written_.HandOver());
       outgoing_->Clear();
     }
+    if (!progress_.writing && !progress_.half_closed && handler_->HasSentAll()) {
+      progress_.writing = progress_.half_closed = true;
+      stream_->WritesDone(written_.HandOver());
+    }
     if (!progress_.reading && (progress_.write_failed || handler_->ReadyToRead())) {
       progress_.reading = true;
       stream_->Read(incoming_.get(), read_.HandOver());
@@ -225,7 +236,7 @@ void GrpcEventLoop::CallUnary(const std::shared_ptr<Channel>& channel, std::stri
     return;
   }
   // From here on the completion queue holds it.
-  call.release()->Start("/" + std::string(method), request, options);
+  call.release()->Start(channel->FirstHop(method, /*is_stream=*/false), request, options);
 }
 
 std::shared_ptr<StreamControl> GrpcEventLoop::OpenStream(
@@ -233,7 +244,7 @@ std::shared_ptr<StreamControl> GrpcEventLoop::OpenStream(
     std::shared_ptr<ClientStreamHandler> handler) {
   auto stream = std::make_shared<ClientStream>(this, channel, std::move(handler));
   if (!Register(stream.get())) return nullptr;
-  stream->Start("/" + std::string(method));
+  stream->Start(channel->FirstHop(method, /*is_stream=*/true));
   return stream;
 }
 

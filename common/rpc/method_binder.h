@@ -115,6 +115,15 @@ class ApiMethod : public UnaryHandler {
   Api* const api_;
 };
 
+// Puts itself in front of the handlers of methods.
+class Interceptor {
+ public:
+  virtual ~Interceptor() = default;
+  virtual std::unique_ptr<UnaryHandler> Wrap(const Method& method,
+                                             std::unique_ptr<UnaryHandler> handler) = 0;
+  virtual StreamAcceptor Wrap(const Method& method, StreamAcceptor acceptor) = 0;
+};
+
 // All methods are bound before the first call is served.
 class MethodBinder {
  public:
@@ -128,6 +137,8 @@ class MethodBinder {
   }
   virtual void AddUnary(const Method& method, std::unique_ptr<UnaryHandler> handler) = 0;
   virtual void AddStream(const Method& method, StreamAcceptor acceptor) = 0;
+  // It applies to the methods that are bound from now on.
+  void SetInterceptor(Interceptor* interceptor) { interceptor_ = interceptor; }
 
   // A method that is not bound is for administrators.
   auth::Callers CallersOf(const std::string& name) const {
@@ -136,10 +147,17 @@ class MethodBinder {
   }
 
  protected:
-  void OnBound(const Method& method) { callers_.emplace(method.name, method.callers); }
+  // Returns the handler that is to serve the method.
+  template <typename Handler>
+  Handler OnBound(const Method& method, Handler handler) {
+    callers_.emplace(method.name, method.callers);
+    if (interceptor_ == nullptr) return handler;
+    return interceptor_->Wrap(method, std::move(handler));
+  }
 
  private:
   std::map<std::string, auth::Callers> callers_;
+  Interceptor* interceptor_ = nullptr;
 };
 
 }  // namespace flotilla::rpc

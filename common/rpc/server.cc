@@ -374,13 +374,11 @@ Server::Server(ServerOptions options, GrpcEventLoop* loop, metrics::Registry* re
 Server::~Server() { CHECK(impl_ == nullptr || !impl_->running()) << "Shutdown was not called"; }
 
 void Server::AddUnary(const Method& method, std::unique_ptr<UnaryHandler> handler) {
-  OnBound(method);
-  impl_->AddUnary(method, std::move(handler));
+  impl_->AddUnary(method, OnBound(method, std::move(handler)));
 }
 
 void Server::AddStream(const Method& method, StreamAcceptor acceptor) {
-  OnBound(method);
-  impl_->AddStream(method, acceptor);
+  impl_->AddStream(method, OnBound(method, std::move(acceptor)));
 }
 
 void Server::ShareWith(http::Server* http) { impl_->ShareWith(http); }

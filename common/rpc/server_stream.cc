@@ -9,6 +9,7 @@
 
 #include "common/base/bytes.h"
 #include "common/base/check.h"
+#include "common/rpc/channel.h"
 #include "common/rpc/grpc_status.h"
 
 namespace flotilla::rpc {
@@ -83,10 +84,7 @@ bool ServerStream::CheckCaller() {
 }
 
 std::string ServerStream::Metadata(std::string_view key) const {
-  if (context_ == nullptr) return "";
-  const auto found = context_->client_metadata().find({key.data(), key.size()});
-  if (found == context_->client_metadata().end()) return "";
-  return {found->second.data(), found->second.size()};
+  return context_ == nullptr ? "" : std::string(CallerCheck::HeaderOf(*context_, key));
 }
 
 bool ServerStream::Deliver() {
@@ -146,6 +144,7 @@ void ServerStream::Pump() {
     Finish(absl::CancelledError("the client disconnected"));
     return;
   }
+  if (!client_.status.ok()) handler_->OnDraining(client_.status);
   MaybeWrite();
   MaybeRead();
   if (progress_.writing) return;
@@ -181,6 +180,7 @@ void ServerStream::MaybeWrite() {
 
 void ServerStream::EndIfQuiet() {
   if (progress_.finishing) return;
+  handler_->OnDraining(ShuttingDown());
   const bool is_over = progress_.quiet || method_->core()->refuses_requests;
   const bool owes_nothing = !AnswersRequests() || (is_over && !handler_->HasOutstanding());
   if (owes_nothing && !progress_.writing) {
@@ -247,6 +247,11 @@ void ServerStream::Close(absl::Status status) {
     if (!close_with_.has_value()) close_with_ = std::move(status);
   }
   Wake();
+}
+
+void ServerStream::CloseForwarded(absl::Status status) {
+  if (WasNotExecuted(status)) TellNotExecuted(*context_);
+  Close(std::move(status));
 }
 
 StreamMethod::StreamMethod(const Method& method, int index, StreamAcceptor acceptor, ServerLoop* on)

@@ -41,6 +41,7 @@ class ServerStream final : public StreamControl, public std::enable_shared_from_
 
   void Wake() override;
   void Close(absl::Status status) override;
+  void CloseForwarded(absl::Status status) override;
   void Gather() override { loop_->Gather(); }
   void AwaitTurn(env::Flow flow, size_t requests, EventLoop::Task turn) override {
     loop_->RunInTurn(flow, requests, std::move(turn));

@@ -43,6 +43,9 @@ class StreamControl {
   // Ends the stream: a server sends what FillNext still gives and then `status`; a client cancels
   // at once. The handler's OnClosed follows.
   virtual void Close(absl::Status status) = 0;
+  // Like Close, with the status of another server. The client also learns of MarkNotExecuted.
+  // Once, on the loop thread.
+  virtual void CloseForwarded(absl::Status status) { Close(std::move(status)); }
   // The handler refuses what it was just given, and will refuse more: what comes next may be left
   // to gather for a moment. Loop thread only.
   virtual void Gather() {}
@@ -76,6 +79,9 @@ class StreamHandler {
   // On a server: no message follows. The client has sent its last one, or has gone away, and then
   // OnClosed gets an error.
   virtual void OnHalfClosed() {}
+  // On a server that drains, or whose client has lost its rights: the stream is to end as soon as
+  // nothing is outstanding. It may be called repeatedly.
+  virtual void OnDraining(const absl::Status& /*reason*/) {}
 
   // True: so much waits that it is sent at once, and not after the other messages that have
   // arrived. The other side can then work on it while this one handles those.
@@ -117,6 +123,8 @@ class ClientStreamHandler : public StreamHandler {
  public:
   // The stream is on its way to a server that was reached. Not called if it fails before.
   virtual void OnOpened() {}
+  // True: FillNext will give nothing more, and the stream is half-closed.
+  virtual bool HasSentAll() { return false; }
 };
 
 }  // namespace flotilla::rpc

@@ -10,6 +10,7 @@
 #include "common/base/bytes.h"
 #include "common/base/check.h"
 #include "common/rpc/caller_check.h"
+#include "common/rpc/channel.h"
 #include "common/rpc/grpc_status.h"
 #include "tikv/pdpb.pb.h"
 
@@ -219,6 +220,7 @@ void UnaryCall::Answer(const absl::Status& status) {
     writer_->Finish(response.Valid() ? response : Serialize(*response_), grpc::Status::OK,
                     HandOver());
   } else {
+    if (forwarded_ != nullptr && WasNotExecuted(status)) TellNotExecuted(*context_);
     writer_->FinishWithError(ToGrpc(status), HandOver());
   }
 }
@@ -226,6 +228,7 @@ void UnaryCall::Answer(const absl::Status& status) {
 void UnaryCall::Reset() {
   taken_ = false;
   room_.Release();
+  forwarded_.reset();
   writer_.reset();
   context_.reset();
   incoming_.Clear();

@@ -34,6 +34,10 @@ class UnaryCall final : public Completion, private Origin {
 
  private:
   std::string address() const override { return CallerCheck::AddressOf(*context_); }
+  std::string Metadata(std::string_view key) const override {
+    return std::string(CallerCheck::HeaderOf(*context_, key));
+  }
+  void OnForwarded(std::shared_ptr<void> room) override { forwarded_ = std::move(room); }
 
   void Handle();
   // Each false, and answered, when the call must not run: its caller may not make it or does not
@@ -53,6 +57,7 @@ class UnaryCall final : public Completion, private Origin {
   bool taken_ = false;
   env::Instant started_;
   Room room_;
+  std::shared_ptr<void> forwarded_;
   size_t request_bytes_ = 0;
   std::optional<grpc::ServerContext> context_;
   std::optional<grpc::ServerAsyncResponseWriter<grpc::ByteBuffer>> writer_;

@@ -53,6 +53,8 @@ class AccessPolicy {
   // `self`: the role of this server.
   AccessPolicy(const config::Security& lists, Role self) : self_(self), lists_(lists) {}
 
+  Role self() const { return self_; }
+
   // Other names from now on, also for connections that are open.
   void SetLists(const config::Security& lists);
   // Sets the lists, unless CheckSelf(`own_names`) would then fail.

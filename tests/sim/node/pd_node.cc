@@ -4,6 +4,7 @@
 
 #include "common/base/check.h"
 #include "pd/founding/founding.h"
+#include "pd/service/forwarding.h"
 
 namespace flotilla::sim {
 namespace {
@@ -71,6 +72,8 @@ void PdNode::Start(env::Random random) {
   }
   running_->service = std::make_unique<pd::PdService>(parts);
   if (options_.has_users) running_->service->AddStages(process.scheduler);
+  pd::MakeForwarder({&process.loop, &process.pool, &process.metrics}, running_->replica.get())
+      ->Bind(process.server);
   running_->service->Bind(process.server);
   // Plans shorten times beyond the limits of the options, which PD could then not describe.
   process.server.AddUnary({"flotilla.steering.v1.Steering/GetOptions", auth::kAllRoles}, nullptr);

@@ -11,6 +11,7 @@
 #include "common/engine/read_attempt.h"
 #include "common/pdclient/grpc_pd_client.h"
 #include "store/bootstrap.h"
+#include "store/service/forwarding.h"
 #include "store/snapshot/grpc_snapshot.h"
 #include "tests/sim/check/commit_records.h"
 #include "tests/sim/node/starting_pd_client.h"
@@ -168,6 +169,9 @@ absl::Status StoreNode::Open(Running& running, env::Random random) {
   ASSIGN_OR_RETURN(running.core, store::StoreCore::Open(core_options, identity, dependencies,
                                                         [] { return uint64_t{0}; }));
   CheckPromises();
+  store::MakeForwarder({&process.loop, &process.pool, &process.metrics}, host_, running.pd.get(),
+                       &running.core->cluster_version())
+      ->Bind(process.server);
   running.core->Bind(process.server);
   place_.fabric->Serve(host_, &process.server);
   place_.network->SetHandler(id_, [core = running.core.get()](net::Envelope envelope) {

@@ -25,7 +25,7 @@ absl::Status SocketClosed() { return absl::UnavailableError("Socket closed"); }
 }  // namespace
 
 // A request at its server. The handler holds it until it answers.
-struct Fabric::ServerCall {
+struct Fabric::ServerCall final : rpc::Origin {
   Fabric* fabric = nullptr;
   uint64_t id = 0;
   Endpoint client;
@@ -34,16 +34,22 @@ struct Fabric::ServerCall {
   std::unique_ptr<google::protobuf::Message> response;
   Answer answer;
   std::string method;
+  rpc::Headers headers;
   rpc::Room room;
   // When the server got it.
   std::optional<env::Instant> arrived;
 
   ServerCall() = default;
-  ~ServerCall() {
+  ~ServerCall() override {
     if (answer && arrived && fabric->on_leak_ && fabric->IsLive(server)) fabric->on_leak_(method);
   }
   ServerCall(const ServerCall&) = delete;
   ServerCall& operator=(const ServerCall&) = delete;
+
+  std::string address() const override { return client.host; }
+  std::string Metadata(std::string_view key) const override { return HeaderIn(headers, key); }
+  // Answers leave at once, and keep their marks.
+  void OnForwarded(std::shared_ptr<void>) override {}
 
   void Finish(absl::Status status) {
     if (!answer) return;
@@ -232,9 +238,11 @@ void Fabric::Lose(Packet packet) {
   }
 }
 
-void Fabric::Call(const Endpoint& from, const std::string& address, const std::string& method,
+void Fabric::Call(const Endpoint& from, const rpc::Channel::Hop& hop,
                   std::unique_ptr<google::protobuf::Message> request, env::Duration allowed,
                   Answer answer) {
+  const std::string address(hop.address);
+  const std::string method(hop.method);
   const Endpoint to = Current(address);
   auto call = std::make_shared<ServerCall>();
   call->fabric = this;
@@ -244,6 +252,7 @@ void Fabric::Call(const Endpoint& from, const std::string& address, const std::s
   call->request = std::move(request);
   call->answer = std::move(answer);
   call->method = method;
+  call->headers = hop.headers;
   if (call_tap_) call_tap_(from, to, method, nullptr, call->request.get());
   const size_t bytes = BytesOf(*call->request);
   const absl::Status lost = IsLive(to) ? SocketClosed() : ConnectionRefused(address);
@@ -260,9 +269,14 @@ void Fabric::Call(const Endpoint& from, const std::string& address, const std::s
                                          : absl::UnimplementedError(method));
           return;
         }
-        auth::CallerPtr caller = server->Identify(call->client.host);
+        auth::CallerPtr caller = server->Identify(call->client.host, call->headers);
         if (absl::Status refusal = server->CheckCall(caller, method); !refusal.ok()) {
           return call->Finish(std::move(refusal));
+        }
+        if (auto typed = handler->NewRequest();
+            typed->GetDescriptor() != call->request->GetDescriptor()) {
+          CHECK(typed->ParseFromString(call->request->SerializeAsString())) << method;
+          call->request = std::move(typed);
         }
         call->response = handler->NewResponse();
         const absl::Status admitted =
@@ -271,9 +285,9 @@ void Fabric::Call(const Endpoint& from, const std::string& address, const std::s
           handler->Refuse(admitted, call->response.get());
           return call->Finish(absl::OkStatus());
         }
-        handler->Handle(
-            *call->request, call->response.get(), allowed,
-            {[call](absl::Status status) { call->Finish(std::move(status)); }, std::move(caller)});
+        handler->Handle(*call->request, call->response.get(), allowed,
+                        {[call](absl::Status status) { call->Finish(std::move(status)); },
+                         std::move(caller), call.get()});
       },
       [call, lost] {
         if (call->answer) std::move(std::exchange(call->answer, nullptr))(lost, nullptr);
@@ -281,15 +295,16 @@ void Fabric::Call(const Endpoint& from, const std::string& address, const std::s
       bytes);
 }
 
-void Fabric::Open(const std::shared_ptr<StreamEnd>& end, const std::string& address,
-                  const std::string& method) {
+void Fabric::Open(const std::shared_ptr<StreamEnd>& end, const rpc::Channel::Hop& hop) {
   const Endpoint from = end->loop()->endpoint();
+  const std::string address(hop.address);
+  const std::string method(hop.method);
   const Endpoint to = Current(address);
   const uint64_t id = next_id_++;
   connections_[id] = {end, {}, from, to, clock_->Now()};
   Send(
       from, to,
-      [this, id, from, to, method, client = std::weak_ptr(end)] {
+      [this, id, from, to, method, headers = hop.headers, client = std::weak_ptr(end)] {
         const auto connection = connections_.find(id);
         if (connection == connections_.end()) return;
         const Host& host = hosts_[to.host];
@@ -307,11 +322,12 @@ void Fabric::Open(const std::shared_ptr<StreamEnd>& end, const std::string& addr
           answer([refusal = ConnectionRefused(to.host)](StreamEnd& e) { e.Break(refusal); });
           return;
         }
-        if (absl::Status refusal = host.server->CheckCall(host.server->Identify(from.host), method);
+        if (absl::Status refusal =
+                host.server->CheckCall(host.server->Identify(from.host, headers), method);
             !refusal.ok()) {
           return answer([refusal](StreamEnd& e) { e.Break(refusal); });
         }
-        auto server = std::make_shared<StreamEnd>(host.loop, from.host, host.server);
+        auto server = std::make_shared<StreamEnd>(host.loop, from.host, host.server, headers);
         connection->second.server = server;
         answer([to, peer = std::weak_ptr(server)](StreamEnd& e) { e.Connected(to, peer); });
         server->StartAsServer(*acceptor, from, client);

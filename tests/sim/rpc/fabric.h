@@ -27,6 +27,7 @@
 #include "absl/status/status.h"
 #include "common/env/random.h"
 #include "common/env/stage.h"
+#include "common/rpc/channel.h"
 #include "tests/support/sim_world.h"
 
 namespace flotilla::sim {
@@ -111,16 +112,15 @@ class Fabric final : public env::Stage {
   // Runs `task` on the loop of `to` when it arrives. When that process is gone, or the connection
   // breaks on the way, `lost` runs on the loop of `from` instead. `bytes` count on narrow links.
   void Send(const Endpoint& from, const Endpoint& to, Task task, Task lost, size_t bytes = 0);
-  // Hands a request to whoever serves at `address` and `answer`, once at most, to the loop of
+  // Hands a request to the server of `hop`, and `answer`, once at most, to the loop of
   // `from`. The caller waits for `allowed`.
   using Answer =
       absl::AnyInvocable<void(absl::Status, std::unique_ptr<google::protobuf::Message>) &&>;
-  void Call(const Endpoint& from, const std::string& address, const std::string& method,
+  void Call(const Endpoint& from, const rpc::Channel::Hop& hop,
             std::unique_ptr<google::protobuf::Message> request, env::Duration allowed,
             Answer answer);
   // Opens a stream from `end`; it hears Opened or Broken.
-  void Open(const std::shared_ptr<StreamEnd>& end, const std::string& address,
-            const std::string& method);
+  void Open(const std::shared_ptr<StreamEnd>& end, const rpc::Channel::Hop& hop);
 
   // What the message counts for; 0 while links are wide.
   size_t BytesOf(const google::protobuf::Message& message) const {

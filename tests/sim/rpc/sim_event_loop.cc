@@ -57,7 +57,7 @@ void SimEventLoop::CallUnary(const std::shared_ptr<rpc::Channel>& channel, std::
            [this, id] { Finish(id, absl::DeadlineExceededError("Deadline Exceeded"), nullptr); });
   std::unique_ptr<Message> copy(request.New());
   copy->CopyFrom(request);
-  fabric_->Call(endpoint_, channel->address(), std::string(method), std::move(copy),
+  fabric_->Call(endpoint_, channel->FirstHop(method, /*is_stream=*/false), std::move(copy),
                 options.timeout, [this, id](absl::Status status, std::unique_ptr<Message> answer) {
                   Finish(id, std::move(status), std::move(answer));
                 });
@@ -68,8 +68,13 @@ void SimEventLoop::Finish(uint64_t id, absl::Status status, std::unique_ptr<Mess
   if (found == calls_.end()) return;  // Its time was over before.
   Call call = std::move(found->second);
   calls_.erase(found);
-  if (answer != nullptr && status.ok())
-    call.response->GetReflection()->Swap(&*call.response, &*answer);
+  if (answer != nullptr && status.ok()) {
+    if (answer->GetDescriptor() == call.response->GetDescriptor()) {
+      call.response->GetReflection()->Swap(&*call.response, &*answer);
+    } else {
+      CHECK(call.response->ParseFromString(answer->SerializeAsString()));
+    }
+  }
   std::move(call.done)(std::move(status), std::move(call.response));
 }
 
@@ -79,7 +84,7 @@ std::shared_ptr<rpc::StreamControl> SimEventLoop::OpenStream(
   if (stopping_) return nullptr;
   auto end = std::make_shared<StreamEnd>(this, channel->address());
   end->StartAsClient(std::move(handler));
-  fabric_->Open(end, channel->address(), std::string(method));
+  fabric_->Open(end, channel->FirstHop(method, /*is_stream=*/true));
   return end;
 }
 

@@ -12,19 +12,25 @@
 #include <utility>
 
 #include "common/auth/directory.h"
+#include "common/rpc/caller_check.h"
 #include "common/rpc/method_binder.h"
 
 namespace flotilla::sim {
 
+inline std::string HeaderIn(const rpc::Headers& headers, std::string_view name) {
+  for (const auto& [key, value] : headers) {
+    if (key == name) return value;
+  }
+  return "";
+}
+
 class SimServer final : public rpc::MethodBinder {
  public:
   void AddUnary(const rpc::Method& method, std::unique_ptr<rpc::UnaryHandler> handler) override {
-    OnBound(method);
-    unary_[method.name] = std::move(handler);
+    unary_[method.name] = OnBound(method, std::move(handler));
   }
   void AddStream(const rpc::Method& method, rpc::StreamAcceptor acceptor) override {
-    OnBound(method);
-    streams_[method.name] = std::move(acceptor);
+    streams_[method.name] = OnBound(method, std::move(acceptor));
   }
 
   // Null: there is no such method.
@@ -48,13 +54,16 @@ class SimServer final : public rpc::MethodBinder {
   const tls::AccessPolicy* policy() const { return policy_.has_value() ? &*policy_ : nullptr; }
   // The name of a host stands for its certificate: "user-NAME" and "user-NAME.1" are those of a
   // user, and other clients are administrators.
-  auth::CallerPtr Identify(const std::string& host) const {
+  auth::CallerPtr Identify(const std::string& host, const rpc::Headers& headers = {}) const {
     if (!policy_.has_value()) return nullptr;
     std::string name =
         host.starts_with("user-") ? host.substr(5, host.find('.') - 5) : "flotilla-admin";
     if (host.starts_with("store")) name = "flotilla-store";
     if (host.starts_with("pd")) name = "flotilla-pd";
-    return auth::Identify(users_, {{name}, "1", policy_->RolesOf({name})});
+    auth::CallerPtr sender = auth::Identify(users_, {{name}, "1", policy_->RolesOf({name})});
+    const std::string header = HeaderIn(headers, rpc::kCallerHeader);
+    if (header.empty()) return sender;
+    return rpc::ForwardedCaller(*sender, header, *policy_).value_or(auth::Identify(users_, {}));
   }
   absl::Status CheckCall(const auth::CallerPtr& caller, const std::string& method) const {
     if (caller == nullptr || !policy_.has_value()) return absl::OkStatus();

@@ -9,8 +9,10 @@
 namespace flotilla::sim {
 
 std::shared_ptr<const auth::Caller> StreamEnd::caller() const {
-  return server_ == nullptr ? nullptr : server_->Identify(peer_);
+  return server_ == nullptr ? nullptr : server_->Identify(peer_, headers_);
 }
+
+std::string StreamEnd::Metadata(std::string_view key) const { return HeaderIn(headers_, key); }
 
 void StreamEnd::StartAsClient(std::shared_ptr<rpc::ClientStreamHandler> handler) {
   client_handler_ = handler.get();
@@ -67,15 +69,23 @@ void StreamEnd::Pump() {
   if (!connected_) return;
   PumpIn();
   if (handler_ == nullptr || !PumpOut()) return;
-  if (std::exchange(half_closes_, false)) {
+  const bool is_client = client_handler_ != nullptr;
+  if (is_client && (half_closes_ || client_handler_->HasSentAll()) &&
+      !std::exchange(is_half_closed_, true)) {
     ++on_the_way_;
     SendToOther([](StreamEnd& server) { server.OnArrived(nullptr); });
   }
-  if (is_half_closed_ && !close_with_.has_value() && !handler_->HasOutstanding()) {
+  if (!is_client && is_half_closed_ && !close_with_.has_value() && !handler_->HasOutstanding()) {
     close_with_ = absl::OkStatus();
   }
   if (client_handler_ != nullptr || !close_with_.has_value()) return;
-  SendToOther([status = *close_with_](StreamEnd& client) { client.End(status); });
+  SendToOther([status = *close_with_](StreamEnd& client) {
+    // As with gRPC, the status comes after all messages.
+    for (const auto& message : std::exchange(client.arrived_, {})) {
+      if (client.handler_ != nullptr) client.handler_->OnIncoming(client.AsIncoming(*message));
+    }
+    client.End(status);
+  });
   End(*close_with_);
 }
 
@@ -85,8 +95,8 @@ void StreamEnd::PumpIn() {
     arrived_.pop_front();
     // What it wakes is pumped right after.
     const std::shared_ptr<rpc::StreamHandler> handler = handler_;
-    is_half_closed_ = message == nullptr;
-    is_half_closed_ ? handler->OnHalfClosed() : handler->OnIncoming(AsIncoming(*message));
+    is_half_closed_ |= message == nullptr;
+    message == nullptr ? handler->OnHalfClosed() : handler->OnIncoming(AsIncoming(*message));
   }
 }
 

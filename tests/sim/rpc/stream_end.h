@@ -21,8 +21,9 @@ class StreamEnd final : public rpc::StreamControl, public std::enable_shared_fro
   using Message = google::protobuf::Message;
 
   // `server` is null at the client's end.
-  StreamEnd(SimEventLoop* loop, std::string peer, const SimServer* server = nullptr)
-      : loop_(loop), peer_(std::move(peer)), server_(server) {}
+  StreamEnd(SimEventLoop* loop, std::string peer, const SimServer* server = nullptr,
+            rpc::Headers headers = {})
+      : loop_(loop), peer_(std::move(peer)), server_(server), headers_(std::move(headers)) {}
 
   // It waits for Connected.
   void StartAsClient(std::shared_ptr<rpc::ClientStreamHandler> handler);
@@ -44,6 +45,7 @@ class StreamEnd final : public rpc::StreamControl, public std::enable_shared_fro
   void Close(absl::Status status) override;
   std::string peer() const override { return peer_; }
   std::shared_ptr<const auth::Caller> caller() const override;
+  std::string Metadata(std::string_view key) const override;
 
   SimEventLoop* loop() { return loop_; }
 
@@ -64,6 +66,7 @@ class StreamEnd final : public rpc::StreamControl, public std::enable_shared_fro
   SimEventLoop* const loop_;
   const std::string peer_;
   const SimServer* const server_;
+  const rpc::Headers headers_;
   std::shared_ptr<rpc::StreamHandler> handler_;  // Null when it is over.
   rpc::ClientStreamHandler* client_handler_ = nullptr;
   Endpoint other_process_;
@@ -72,7 +75,7 @@ class StreamEnd final : public rpc::StreamControl, public std::enable_shared_fro
   bool connected_ = false;
   bool pump_scheduled_ = false;
   bool stands_still_ = false;
-  // A client has yet to tell its server; a server has told its handler.
+  // A client is to tell its server; it has, or a server has told its handler.
   bool half_closes_ = false;
   bool is_half_closed_ = false;
   int on_the_way_ = 0;
