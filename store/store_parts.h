@@ -63,6 +63,7 @@ struct Foundation {
     options.endpoints = config.pd;
     options.fallback_endpoints = PdAddressBook::Read(env::PosixFileSystem(), config.data_dir);
     options.metrics = metrics;
+    options.takes_detours = true;
     return options;
   }
   rpc::AddressResolver Resolver() {

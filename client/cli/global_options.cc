@@ -45,6 +45,8 @@ constexpr OptionKind kOptionKinds[] = {
     {"--token-file", kAddress, kNoRequests},
     {"--api-version", kProtocol, kNoRequests},
     {"--unary", kProtocol, kNoRequests},
+    {"--no-forwarding", kProtocol, kNoRequests},
+    {"--zone", kProtocol, kNoRequests},
     {"--timeout", kProtocol, kNoRequests},
     {"--keyspace", kKeyspace, "it is not limited to one keyspace"},
     {"--transactional", kTxnKeys, "it does not choose between raw and transactional keys"},
@@ -184,6 +186,11 @@ void GlobalOptions::Declare(CLI::App& root) {
                 "Select transactional keys instead of raw keys; with --api-version 1: the cluster "
                 "holds transactional keys");
   root.add_flag("--unary", unary, "Send one RPC per request instead of using batch streams");
+  root.add_flag("--no-forwarding", no_forwarding, "Never reach a server through another one");
+  root.add_option(
+          "--zone", zone,
+          "Zone of this host: read from replicas on stores with that label; default: FLOTILLA_ZONE")
+      ->check(NotEmpty());
   TakeTime(root.add_option("--timeout", timeout_seconds,
                            "Timeout of an operation; for scan, checksum and dump, of each region"),
            0.001)
@@ -213,6 +220,8 @@ client::ClientOptions GlobalOptions::ToClientOptions(const CliEnvironment& envir
   if (!addresses.empty()) {
     options.pd_addresses = absl::StrSplit(addresses, ',', absl::SkipEmpty());
   }
+  options.forwarding = !no_forwarding;
+  options.zone = given(zone, "FLOTILLA_ZONE");
   options.keyspace = keyspace;
   options.api_version = api_version == 1 ? client::ApiVersion::kV1 : client::ApiVersion::kV2;
   options.transport = unary ? client::Transport::kUnary : client::Transport::kBatch;

@@ -20,6 +20,8 @@ struct GlobalOptions {
   int api_version = 2;
   bool transactional = false;
   bool unary = false;
+  bool no_forwarding = false;
+  std::string zone;
   double timeout_seconds = 20;
   bool json = false;
   bool hex = false;

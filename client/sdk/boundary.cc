@@ -218,11 +218,13 @@ void StartGroupSwap(RawClient& client, const GroupRequest& request, const Caller
 
 extern "C" {
 
-Client* flotilla_client_v2_connect(const SettingsV2* settings, Done done, void* context) {
-  ClientOptions options = OptionsOf(settings->v1);
-  options.threads = settings->threads;
-  options.token = Copy(settings->token);
-  options.token_file = Copy(settings->token_file);
+Client* flotilla_client_v3_connect(const SettingsV3* settings, Done done, void* context) {
+  ClientOptions options = OptionsOf(settings->v2.v1);
+  options.threads = settings->v2.threads;
+  options.token = Copy(settings->v2.token);
+  options.token_file = Copy(settings->v2.token_file);
+  options.forwarding = settings->forwarding;
+  options.zone = Copy(settings->zone);
   auto connection = std::make_unique<ClusterConnection>(options);
   if (const absl::Status status = connection->OpenKeyspace(); !status.ok()) {
     Caller{done, context}(status);
@@ -230,6 +232,11 @@ Client* flotilla_client_v2_connect(const SettingsV2* settings, Done done, void* 
   }
   RawClient* const raw = &connection->raw();
   return new Client{std::move(connection), raw};
+}
+
+Client* flotilla_client_v2_connect(const SettingsV2* settings, Done done, void* context) {
+  const SettingsV3 with_defaults{*settings};
+  return flotilla_client_v3_connect(&with_defaults, done, context);
 }
 
 Client* flotilla_client_v1_connect(const Settings* settings, Done done, void* context) {

@@ -62,6 +62,7 @@ pdclient::GrpcPdClientOptions PdOptions(const ClientOptions& options, metrics::R
   // There may be thousands of clients.
   pd.member_refresh = std::chrono::seconds(30);
   pd.metrics = metrics;
+  pd.takes_detours = options.forwarding;
   return pd;
 }
 
@@ -137,12 +138,14 @@ struct ClusterConnection::Shared {
         parts{&owner->clock_, &executor,         &owner->pd_,   &connector,
               &metrics,       &owner->registry_, ProcessLabel()},
         key_sets(parts, owner->options_, owner->random_.Fork("key sets")) {
+    connector.SetDetours(owner->pd_.detours());
     RpcThreads* const threads = owner->threads_.get();
     if (threads == nullptr) return;
     data_parts.pd = &spreading_pd.emplace(&owner->pd_, threads);
     data_parts.connector =
         &spreading_connector.emplace(&owner->loop_, &owner->pool_, owner->options_.transport,
                                      owner->random_.Fork("threads"), owner->gates_, threads);
+    spreading_connector->SetDetours(owner->pd_.detours());
   }
 
   ClientMetrics metrics;
@@ -181,7 +184,7 @@ ClusterConnection::ClusterConnection(const ClientOptions& options, env::BatchGat
       pd_pool_(ChannelsWith(identity_, /*probes_bandwidth=*/false)),
       pd_(PdOptions(options_, &registry_), &loop_, &pd_pool_, random_.Fork("pd")),
       admin_(&pd_),
-      probe_(MakeGrpcServerProbe(&loop_, &pool_)) {
+      probe_(MakeGrpcServerProbe(&loop_, &pool_, pd_.detours())) {
   loop_.Start();
 }
 

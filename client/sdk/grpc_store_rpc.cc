@@ -91,11 +91,56 @@ class GrpcStoreConnector::Connection final : public StoreConnection,
     const auto on_silent = [weak = weak_from_this()] {
       if (const auto self = weak.lock()) self->OnSilent();
     };
-    watch_ = std::make_shared<StoreWatch>(parts_.loop, StoreWatch::Actions{probe, on_silent});
+    watch_ = std::make_shared<StoreWatch>(
+        parts_.loop, StoreWatch::Actions{probe, on_silent, parts_.detours, address_});
   }
 
   void CallUntyped(UntypedStoreMethod method, const Message& request, Message* response,
                    env::Instant deadline, rpc::Done done) override {
+    if (parts_.detours == nullptr || parts_.detours->version() == ways_version_) [[likely]]
+      return Send(method, request, response, deadline, std::move(done));
+    // Where one server needs a detour, the next one probably does too.
+    parts_.detours->AwaitWay(address_, TimeUntil(deadline) / 2,
+                             [self = shared_from_this(), method, &request, response, deadline,
+                              done = std::move(done)]() mutable {
+                               self->FollowWay();
+                               self->Send(method, request, response, deadline, std::move(done));
+                             });
+  }
+
+  void Open() override {
+    const Line line = LineOf(nullptr);
+    if (line.channel == nullptr) return;
+    if (!uses_batch()) return CheckHealth(kOpenTimeout, [](const absl::Status&) {});
+    BatchRequest command;
+    command.mutable_empty();
+    line.stream->Send(command, kOpenTimeout, [](const auto&) {});
+  }
+
+  void Shutdown() {
+    std::vector<Line> lines;
+    std::vector<Line> retired;
+    {
+      MutexLock lock(mutex_);
+      is_shut_down_ = true;
+      lines.swap(lines_);
+      retired.swap(retired_);
+    }
+    // A stream's destructor ends calls in flight through their callbacks, which may re-enter this
+    // object.
+  }
+
+ private:
+  // The connection of one thread.
+  struct Line {
+    rpc::EventLoop* loop = nullptr;
+    std::shared_ptr<rpc::Channel> channel;
+    // Null with unary transport.
+    std::shared_ptr<rpc::BatchClient> stream;
+  };
+
+  void Send(UntypedStoreMethod method, const Message& request, Message* response,
+            env::Instant deadline, rpc::Done done) {
     using Kind = UntypedStoreMethod::Kind;
     if (method.kind == Kind::kLimitedSize && request.ByteSizeLong() > kLargeBytes) {
       return CallIfItFits(method, request, response, deadline, std::move(done));
@@ -111,34 +156,35 @@ class GrpcStoreConnector::Connection final : public StoreConnection,
     CallUnary(method, request, response, deadline, std::move(done));
   }
 
-  void Open() override {
-    const Line line = LineOf(nullptr);
-    if (line.channel == nullptr) return;
-    if (!uses_batch()) return CheckHealth(kOpenTimeout, [](const absl::Status&) {});
-    BatchRequest command;
-    command.mutable_empty();
-    line.stream->Send(command, kOpenTimeout, [](const auto&) {});
-  }
-
-  void Shutdown() {
-    std::vector<Line> lines;
-    {
-      MutexLock lock(mutex_);
-      is_shut_down_ = true;
-      lines.swap(lines_);
+  void FollowWay() {
+    MutexLock lock(mutex_);
+    ways_version_ = parts_.detours->version();
+    const std::string proxy = parts_.detours->ProxyOf(address_);
+    for (Line& line : lines_) {
+      if (line.channel == nullptr || line.channel->proxy() == proxy) continue;
+      if (retired_.empty()) CloseRetiredLater();
+      retired_.push_back(std::exchange(line, {}));
+      watch_->Reset();
     }
-    // A stream's destructor ends calls in flight through their callbacks, which may re-enter this
-    // object.
   }
 
- private:
-  // The connection of one thread.
-  struct Line {
-    rpc::EventLoop* loop = nullptr;
-    std::shared_ptr<rpc::Channel> channel;
-    // Null with unary transport.
-    std::shared_ptr<rpc::BatchClient> stream;
-  };
+  // The old way may still answer, and closing it now would make its writes undetermined.
+  void CloseRetiredLater() {
+    parts_.loop->RunAfter(std::chrono::seconds(1), [weak = weak_from_this()] {
+      const auto self = weak.lock();
+      if (self == nullptr || self->parts_.loop->stopping()) return;
+      MutexLock lock(self->mutex_);
+      std::erase_if(self->retired_, [](const Line& line) {
+        return line.stream == nullptr || line.stream->pending() == 0;
+      });
+      if (!self->retired_.empty()) self->CloseRetiredLater();
+    });
+  }
+
+  std::shared_ptr<rpc::Channel> ChannelOf(int number) const {
+    return parts_.detours == nullptr ? parts_.pool->Get(address_, number)
+                                     : parts_.detours->Get(parts_.pool, address_, number);
+  }
 
   void CheckHealth(env::Duration timeout, rpc::Done done) {
     const Line line = LineOf(nullptr);
@@ -177,7 +223,7 @@ class GrpcStoreConnector::Connection final : public StoreConnection,
     if (line.channel != nullptr) return line;
     line.loop = thread == nullptr ? parts_.loop : thread->loop;
     // The positive numbers are those of waits.
-    line.channel = parts_.pool->Get(address_, -static_cast<int>(number));
+    line.channel = ChannelOf(-static_cast<int>(number));
     if (uses_batch()) {
       line.stream = std::make_shared<rpc::BatchClient>(
           line.loop, line.channel, parts_.batch,
@@ -218,7 +264,7 @@ class GrpcStoreConnector::Connection final : public StoreConnection,
         [response, watch = watch_, turn = std::move(turn),
          done = std::move(done)](absl::StatusOr<BatchResponse> answer) mutable {
           turn.reset();
-          watch->EndCall(answer.ok());
+          watch->EndCall(answer.status());
           if (!answer.ok()) return std::move(done)(FromBatch(answer.status()));
           response->Swap(((*answer).*kResponseArm)());
           std::move(done)(absl::OkStatus());
@@ -254,13 +300,13 @@ class GrpcStoreConnector::Connection final : public StoreConnection,
                       done = std::move(done)](const absl::Status& status,
                                               const std::unique_ptr<Message>& answer) mutable {
       turn.reset();
-      if (watch != nullptr) watch->EndCall(status.ok());
+      if (watch != nullptr) watch->EndCall(status);
       if (!status.ok()) return std::move(done)(FromUnary(status));
       response->GetReflection()->Swap(response, answer.get());
       std::move(done)(absl::OkStatus());
     };
-    line.loop->CallUnary(is_wait ? parts_.pool->Get(address_, *lane) : line.channel, method.name,
-                         request, std::unique_ptr<Message>(response->New()),
+    line.loop->CallUnary(is_wait ? ChannelOf(*lane) : line.channel, method.name, request,
+                         std::unique_ptr<Message>(response->New()),
                          {.timeout = TimeUntil(deadline)}, std::move(on_answer));
   }
 
@@ -268,10 +314,12 @@ class GrpcStoreConnector::Connection final : public StoreConnection,
   const std::string address_;
   const env::Random random_;
   std::shared_ptr<StoreWatch> watch_;
+  std::atomic<uint64_t> ways_version_{0};
   Mutex mutex_;
   bool is_shut_down_ ABSL_GUARDED_BY(mutex_) = false;
   // By the number of their thread.
   std::vector<Line> lines_ ABSL_GUARDED_BY(mutex_);
+  std::vector<Line> retired_ ABSL_GUARDED_BY(mutex_);
   std::vector<std::shared_ptr<const int>> lanes_ ABSL_GUARDED_BY(mutex_);
 };
 

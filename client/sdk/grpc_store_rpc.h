@@ -13,6 +13,7 @@
 #include "common/env/random.h"
 #include "common/rpc/batch_client.h"
 #include "common/rpc/channel.h"
+#include "common/rpc/detours.h"
 #include "common/rpc/event_loop.h"
 #include "flotilla/client/options.h"
 
@@ -26,6 +27,9 @@ class GrpcStoreConnector final : public StoreConnector {
                      env::Random random, env::BatchGates* gates = nullptr,
                      RpcThreads* threads = nullptr);
   ~GrpcStoreConnector() override;
+
+  // Before the first connection. Null: all ways are direct.
+  void SetDetours(std::shared_ptr<rpc::Detours> detours) { parts_.detours = std::move(detours); }
 
   std::shared_ptr<StoreConnection> Connect(const std::string& address) override;
   // REQUIRES: the loop has not stopped.
@@ -41,9 +45,10 @@ class GrpcStoreConnector final : public StoreConnector {
     RpcThreads* threads;
     Transport transport;
     rpc::BatchClientOptions batch;
+    std::shared_ptr<rpc::Detours> detours = nullptr;
   };
 
-  const Parts parts_;
+  Parts parts_;
   Mutex mutex_;
   bool is_shut_down_ ABSL_GUARDED_BY(mutex_) = false;
   env::Random random_ ABSL_GUARDED_BY(mutex_);

@@ -7,6 +7,7 @@
 
 #include "client/sdk/reaction.h"
 #include "common/base/status_macros.h"
+#include "common/rpc/detours.h"
 
 namespace flotilla::client {
 namespace {
@@ -216,6 +217,13 @@ bool Locator::CanReviveStore(StoreId id) const {
   return stores_.contains(id);
 }
 
+bool Locator::HasDetour(StoreId id) const {
+  const auto detours = pd_->detours();
+  MutexLock lock(mutex_);
+  const auto it = stores_.find(id);
+  return detours != nullptr && it != stores_.end() && !detours->ProxyOf(it->second.address).empty();
+}
+
 // Loads all addresses in one request: when a store fails, its clients turn to other stores, and PD
 // is spared one request per client and store.
 void Locator::LoadStore(StoreId id, ConnectionCallback callback, WaitEnded ended) {
@@ -232,6 +240,11 @@ void Locator::LoadStore(StoreId id, ConnectionCallback callback, WaitEnded ended
 }
 
 void Locator::OnStoresLoaded(const absl::StatusOr<std::vector<metapb::Store>>& stores) {
+  if (const auto detours = pd_->detours(); detours != nullptr && stores.ok()) {
+    std::vector<std::string> addresses;
+    for (const metapb::Store& store : *stores) addresses.push_back(store.address());
+    detours->SetStores(std::move(addresses));
+  }
   std::vector<StoreWaiter> waiting;
   std::vector<absl::StatusOr<std::shared_ptr<StoreConnection>>> answers;
   {
@@ -252,6 +265,10 @@ void Locator::OnStoresLoaded(const absl::StatusOr<std::vector<metapb::Store>>& s
 void Locator::LearnAddress(const metapb::Store& store) {
   KnownStore& known = stores_[StoreId(store.id())];
   known.is_suspect = false;
+  known.zone.clear();
+  for (const metapb::StoreLabel& label : store.labels()) {
+    if (label.key() == "zone") known.zone = label.value();
+  }
   // A store that is still where it was keeps its connection.
   if (known.address == store.address()) return;
   known.address = store.address();
@@ -286,6 +303,30 @@ void Locator::OpenStores(const RegionRoute& route) {
     }
   }
   for (const auto& connection : added) connection->Open();
+}
+
+bool Locator::IsNear(StoreId id, const std::string& zone, env::Instant now) const {
+  if (zone.empty() || HasDetour(id)) return false;
+  MutexLock lock(mutex_);
+  const auto it = stores_.find(id);
+  return it != stores_.end() && it->second.zone == zone && now >= it->second.avoided_until;
+}
+
+void Locator::AvoidForReads(StoreId id, env::Instant now) {
+  MutexLock lock(mutex_);
+  if (auto it = stores_.find(id); it != stores_.end())
+    it->second.avoided_until = now + std::chrono::seconds(10);
+}
+
+void Locator::MaybeRefreshZones(env::Instant now) {
+  {
+    MutexLock lock(mutex_);
+    if (!zones_loaded_at_.has_value()) zones_loaded_at_ = now;
+    if (now < *zones_loaded_at_ + std::chrono::seconds(30)) return;
+    zones_loaded_at_ = now;
+  }
+  LoadStore(
+      StoreId(), [](const auto&) {}, std::make_shared<std::atomic<bool>>(true));
 }
 
 void Locator::ForgetStore(StoreId id) {

@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <deque>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -70,12 +71,19 @@ class Locator {
   // Likewise with the last known address.
   std::shared_ptr<StoreConnection> ReviveStore(StoreId id);
   bool CanReviveStore(StoreId id) const;
+  bool HasDetour(StoreId id) const;
   // A call to PD may outlast the operations that wanted it, and the locator must outlive the call.
   bool is_loading() const;
   // Connects to the stores that may lead the region, as far as their addresses are known.
   void OpenStores(const RegionRoute& route);
   // The address may have changed: the next lookup goes to PD.
   void ForgetStore(StoreId id);
+
+  // Whether the store has this label "zone", and has not failed a read lately.
+  bool IsNear(StoreId id, const std::string& zone, env::Instant now) const;
+  void AvoidForReads(StoreId id, env::Instant now);
+  // Reloads the stores' labels in the background, at most every half minute.
+  void MaybeRefreshZones(env::Instant now);
 
   // Caches the regions that a store returned; ranges are region keys. Regions without peers, and
   // those whose boundaries are malformed, are left out.
@@ -99,6 +107,8 @@ class Locator {
     // Null until it is used.
     std::shared_ptr<StoreConnection> connection;
     bool is_suspect = false;
+    std::string zone;
+    env::Instant avoided_until = env::Instant::min();
   };
 
   void MaybeDropEnded() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
@@ -133,6 +143,7 @@ class Locator {
   bool is_loading_stores_ ABSL_GUARDED_BY(mutex_) = false;
   std::vector<StoreWaiter> store_waiters_ ABSL_GUARDED_BY(mutex_);
   size_t next_sweep_ ABSL_GUARDED_BY(mutex_) = 0;
+  std::optional<env::Instant> zones_loaded_at_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace flotilla::client

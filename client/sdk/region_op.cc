@@ -21,6 +21,9 @@ constexpr uint32_t kHintsPerAttempt = 6;
 // After this time without an answer of PD, the last known route or address is tried.
 constexpr env::Duration kPdPatience = std::chrono::milliseconds(250);
 
+// A follower may be cut from its leader, or far behind.
+constexpr env::Duration kNearbyPatience = std::chrono::seconds(1);
+
 template <typename Pointer>
 absl::StatusOr<Pointer> LastKnown(Pointer known) {
   if (known == nullptr) return absl::DeadlineExceededError("PD has not answered");
@@ -77,7 +80,41 @@ void RegionOp::OnConnected(absl::StatusOr<std::shared_ptr<StoreConnection>> stor
     return RetryAfter(BackoffKind::kPd, env::Duration::zero(), store.status());
   }
   store_ = *std::move(store);
+  if (!core_->options().zone.empty()) MaybeTurnToZone();
   Attempt(*store_);
+}
+
+// It runs after the target's address was looked up, because the zones come with the addresses.
+void RegionOp::MaybeTurnToZone() {
+  if (nearby_ != Nearby::kUntried || !MayReadNearby()) return;
+  Locator& locator = core_->locator();
+  const env::Instant now = core_->clock().Now();
+  locator.MaybeRefreshZones(now);
+  const auto is_near = [&](const PeerRoute& peer) {
+    return locator.IsNear(peer.store_id, core_->options().zone, now);
+  };
+  const std::vector<PeerRoute>& peers = region_->route().peers;
+  const auto near = std::ranges::find_if(peers, is_near);
+  if (near == peers.end() || is_near(target_)) return;
+  nearby_ = Nearby::kAsked;
+  target_ = *near;
+  store_ = locator.ReviveStore(target_.store_id);
+  mutable_context()->set_replica_read(!mutable_context()->stale_read());
+}
+
+bool RegionOp::LeaveNearReplica(const absl::Status& status) {
+  mutable_context()->set_replica_read(false);
+  const errorpb::Error* const error = status.ok() ? region_error() : nullptr;
+  nearby_ = status.ok() && error == nullptr ? Nearby::kUntried : Nearby::kTried;
+  if (nearby_ == Nearby::kUntried) return false;
+  // These concern one region or one timestamp, and come at once.
+  const bool is_harmless =
+      error != nullptr && (error->has_epoch_not_match() || error->has_region_not_found() ||
+                           error->has_data_is_not_ready());
+  if (!is_harmless) core_->locator().AvoidForReads(target_.store_id, core_->clock().Now());
+  if (error != nullptr && error->has_region_not_found()) ForgetRegion();
+  Start();
+  return true;
 }
 
 void RegionOp::Attempt(StoreConnection& store) {
@@ -89,8 +126,8 @@ void RegionOp::Attempt(StoreConnection& store) {
   core_->metrics().requests.Increment();
   if (maybe_applied_ && effect_ != Effect::kRead) core_->metrics().resent_writes.Increment();
   if (region_->TakeStandbyTurn(now)) core_->locator().OpenStores(region_->route());
-  const env::Instant deadline =
-      std::min(budget_.deadline(), now + core_->options().request_timeout);
+  env::Instant deadline = std::min(budget_.deadline(), now + core_->options().request_timeout);
+  if (nearby_ == Nearby::kAsked) deadline = now + std::min(kNearbyPatience, (deadline - now) / 2);
   // The store drops a request that has not started by then.
   rpc::LimitExecution(*mutable_context(), deadline - now);
   Send(store, deadline, [this](absl::Status status) { OnAnswer(std::move(status)); });
@@ -115,6 +152,7 @@ void RegionOp::FillContext() {
 }
 
 void RegionOp::OnAnswer(absl::Status status) {
+  if (nearby_ == Nearby::kAsked && LeaveNearReplica(status)) return;
   if (!status.ok()) return OnRefused(ReactToRpcError(status));
   // Checked first: for clients that do not look there stores also return a region error.
   if (const std::string_view error = command_error(); !error.empty()) {
@@ -126,6 +164,7 @@ void RegionOp::OnAnswer(absl::Status status) {
   if (!done.ok()) return Fail(done.status());
   if (*done) return Finish(absl::OkStatus());
   begins_step_ = true;
+  nearby_ = Nearby::kUntried;
   Start();
 }
 
@@ -184,7 +223,8 @@ void RegionOp::Repair(Reaction& reaction) {
 // because only the connection may have broken. After that most are not: each attempt costs a call
 // to PD and a new connection, and thousands of clients would delay the election.
 bool RegionOp::FollowsHintTo(StoreId store) {
-  return store != unreachable_ || hints_to_unreachable_++ % kHintsPerAttempt == 0;
+  return store != unreachable_ || hints_to_unreachable_++ % kHintsPerAttempt == 0 ||
+         core_->locator().HasDetour(store);
 }
 
 void RegionOp::ForgetRegion() {

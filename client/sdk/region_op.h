@@ -61,6 +61,8 @@ class RegionOp {
   virtual Locator::Reach reach() const { return {}; }
   // The peer for the next attempt.
   virtual PeerRoute ChooseTarget(const CachedRegion& region) { return region.target(); }
+  // Whether a replica in the client's zone may answer in the place of that peer.
+  virtual bool MayReadNearby() const { return false; }
   virtual Reaction ReactTo(const errorpb::Error& error) const { return ReactToRegionError(error); }
   // Makes the request fit `region`: what reaches beyond it is cut off and taken care of elsewhere.
   // Called before each attempt.
@@ -93,6 +95,9 @@ class RegionOp {
   env::Duration PatienceWithPd(bool has_fallback) const;
   void OnLocated(absl::StatusOr<RegionRef> region);
   void OnConnected(absl::StatusOr<std::shared_ptr<StoreConnection>> store);
+  void MaybeTurnToZone();
+  // True: the next attempt has begun.
+  bool LeaveNearReplica(const absl::Status& status);
   void Attempt(StoreConnection& store);
   void FillContext();
   void OnAnswer(absl::Status status);
@@ -110,6 +115,8 @@ class RegionOp {
   const Effect effect_;
   bool begins_step_ = true;
   bool maybe_applied_ = false;
+  // After the replica in the client's zone has failed, the step goes on without it.
+  enum class Nearby { kUntried, kAsked, kTried } nearby_ = Nearby::kUntried;
   // Peers of the same route that failed: after all of them PD is asked for the route again.
   uint32_t failed_peers_ = 0;
   StoreId unreachable_;  // The last store that did not answer.
@@ -148,6 +155,7 @@ class TypedRegionOp : public MessageOp<kMethod, RegionOp> {
  protected:
   using MessageOp<kMethod, RegionOp>::MessageOp;
 
+  bool MayReadNearby() const override { return this->effect() == Effect::kRead; }
   std::string_view command_error() const override {
     const auto& response = this->response_;
     if constexpr (requires { response.error(); }) {

@@ -76,6 +76,7 @@ class SpreadingPdClient final : public pdclient::PdClient {
   ~SpreadingPdClient() override;
 
   ClusterId cluster_id() const override { return pd_->cluster_id(); }
+  std::shared_ptr<rpc::Detours> detours() const override { return pd_->detours(); }
   void GetTimestamps(uint32_t count, pdclient::Callback<pdclient::Timestamp> done) override {
     GetTimestampsBy(env::Instant::max(), count, std::move(done));
   }

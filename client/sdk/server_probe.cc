@@ -11,6 +11,7 @@
 #include "common/base/bytes.h"
 #include "common/pdclient/waiter.h"
 #include "common/rpc/channel.h"
+#include "common/rpc/detours.h"
 #include "common/rpc/event_loop.h"
 #include "grpc/health.pb.h"
 
@@ -44,7 +45,9 @@ absl::Status HealthIn(const absl::StatusOr<HealthCheckResponse>& response) {
 
 class GrpcServerProbe final : public ServerProbe {
  public:
-  GrpcServerProbe(rpc::EventLoop* loop, rpc::ChannelPool* pool) : loop_(loop), pool_(pool) {}
+  GrpcServerProbe(rpc::EventLoop* loop, rpc::ChannelPool* pool,
+                  std::shared_ptr<rpc::Detours> detours)
+      : loop_(loop), pool_(pool), detours_(std::move(detours)) {}
 
   absl::Status CheckHealth(const std::string& address) override {
     pdclient::StatusWaiter waiter;
@@ -154,9 +157,21 @@ class GrpcServerProbe final : public ServerProbe {
   template <typename Response, typename Request>
   void Start(const std::string& address, const char* method, const Request& request,
              env::Duration timeout, pdclient::Callback<Response> done) {
-    rpc::CallOptions options;
-    options.timeout = timeout;
-    rpc::CallUnary<Response>(loop_, pool_->Get(address), method, request, options, std::move(done));
+    if (detours_ == nullptr)
+      return rpc::CallUnary<Response>(loop_, pool_->Get(address), method, request, {timeout},
+                                      std::move(done));
+    auto on_answer = [this, address,
+                      done = std::move(done)](absl::StatusOr<Response> answer) mutable {
+      if (absl::IsDeadlineExceeded(answer.status())) detours_->OnSilent(address);
+      if (absl::IsUnavailable(answer.status())) detours_->OnRefused(address);
+      std::move(done)(std::move(answer));
+    };
+    detours_->AwaitWay(
+        address, timeout,
+        [this, address, method, request, timeout, on_answer = std::move(on_answer)]() mutable {
+          rpc::CallUnary<Response>(loop_, detours_->Get(pool_, address), method, request, {timeout},
+                                   std::move(on_answer));
+        });
   }
 
   template <typename Response, typename Request>
@@ -169,12 +184,14 @@ class GrpcServerProbe final : public ServerProbe {
 
   rpc::EventLoop* const loop_;
   rpc::ChannelPool* const pool_;
+  const std::shared_ptr<rpc::Detours> detours_;
 };
 
 }  // namespace
 
-std::unique_ptr<ServerProbe> MakeGrpcServerProbe(rpc::EventLoop* loop, rpc::ChannelPool* pool) {
-  return std::make_unique<GrpcServerProbe>(loop, pool);
+std::unique_ptr<ServerProbe> MakeGrpcServerProbe(rpc::EventLoop* loop, rpc::ChannelPool* pool,
+                                                 std::shared_ptr<rpc::Detours> detours) {
+  return std::make_unique<GrpcServerProbe>(loop, pool, std::move(detours));
 }
 
 }  // namespace flotilla::client

@@ -80,8 +80,10 @@ class ServerProbe {
                                        const pdrecovery::v1::ApplyRequest& request) = 0;
 };
 
-// Over the network. Both must outlive it. It is not called on the loop thread.
-std::unique_ptr<ServerProbe> MakeGrpcServerProbe(rpc::EventLoop* loop, rpc::ChannelPool* pool);
+// Over the network. `loop` and `pool` must outlive it, and `detours` may be null. It is not called
+// on the loop thread.
+std::unique_ptr<ServerProbe> MakeGrpcServerProbe(rpc::EventLoop* loop, rpc::ChannelPool* pool,
+                                                 std::shared_ptr<rpc::Detours> detours);
 
 }  // namespace flotilla::client
 

@@ -21,9 +21,21 @@ bool StoreWatch::BeginCall() {
   return true;
 }
 
-void StoreWatch::EndCall(bool is_answered) {
+void StoreWatch::EndCall(const absl::Status& status) {
   --open_calls_;
-  (is_answered ? has_answered_ : was_wanted_).store(true, std::memory_order_relaxed);
+  (status.ok() ? has_answered_ : was_wanted_).store(true, std::memory_order_relaxed);
+  if (actions_.detours == nullptr) return;
+  if (status.ok()) [[likely]] {
+    if (!was_reached_ && !was_reached_.exchange(true))
+      actions_.detours->OnReached(actions_.address);
+  } else if (absl::IsUnavailable(status)) {
+    actions_.detours->OnRefused(actions_.address);
+  }
+}
+
+void StoreWatch::Reset() {
+  has_answered_ = true;
+  is_silent_ = false;
 }
 
 void StoreWatch::LookLater() {
@@ -41,6 +53,8 @@ void StoreWatch::Look() {
     if (open_calls_ == 0 || is_looking_.exchange(true)) return;
   } else if (++quiet_looks_ >= kLooksUntilProbe) {
     if (quiet_looks_ >= kLooksUntilSilent && !is_silent_.exchange(true)) actions_.on_silent();
+    if (is_silent_ && idle_looks_ == 0 && actions_.detours != nullptr)
+      actions_.detours->OnSilent(actions_.address);
     Probe();
   }
   LookLater();
@@ -52,8 +66,7 @@ void StoreWatch::Probe() {
     self->is_probing_ = false;
     // After any other failure calls fail at once too, and report the cause themselves.
     if (absl::IsDeadlineExceeded(status)) return;
-    self->has_answered_ = true;
-    self->is_silent_ = false;
+    self->Reset();
   });
 }
 

@@ -14,6 +14,7 @@
 #include <utility>
 
 #include "absl/status/status.h"
+#include "common/rpc/detours.h"
 #include "common/rpc/done.h"
 #include "common/rpc/event_loop.h"
 
@@ -23,17 +24,22 @@ class StoreWatch final : public std::enable_shared_from_this<StoreWatch> {
  public:
   static constexpr env::Duration kProbeTimeout = std::chrono::seconds(2);
 
-  // Both are called on the loop's thread, and so must the probe's callback be.
+  // These are called on the loop's thread, and so must the probe's callback be.
   struct Actions {
     std::function<void(rpc::Done)> probe;
     std::function<void()> on_silent;
+    // If set, it learns how the store at `address` answers.
+    std::shared_ptr<rpc::Detours> detours = nullptr;
+    std::string address = {};
   };
 
   StoreWatch(rpc::EventLoop* loop, Actions actions) : loop_(loop), actions_(std::move(actions)) {}
 
   // False: the store is silent, so the call must not be sent. Otherwise EndCall must follow.
   [[nodiscard]] bool BeginCall();
-  void EndCall(bool is_answered);
+  void EndCall(const absl::Status& status);
+  // Calls take another way from now on.
+  void Reset();
   bool is_silent() const { return is_silent_; }
 
  private:
@@ -46,6 +52,7 @@ class StoreWatch final : public std::enable_shared_from_this<StoreWatch> {
   std::atomic<int64_t> open_calls_{0};
   std::atomic<bool> is_looking_{false};
   std::atomic<bool> is_silent_{false};
+  std::atomic<bool> was_reached_{false};
   // These two cover the time since the last look.
   std::atomic<bool> was_wanted_{false};
   std::atomic<bool> has_answered_{false};

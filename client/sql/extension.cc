@@ -175,6 +175,7 @@ class Extension {
     settings.tls = {Setting(name, "tls_ca", "FLOTILLA_CA"),
                     Setting(name, "tls_cert", "FLOTILLA_CERT"),
                     Setting(name, "tls_key", "FLOTILLA_KEY")};
+    settings.zone = Setting(name, "zone", "FLOTILLA_ZONE");
     settings.token_file = Setting(name, "token_file", nullptr);
     settings.token = Setting(name, "token", nullptr);
     // The URI's certificate goes before a token in the environment, and any token before the
@@ -214,10 +215,10 @@ class Extension {
   // If `options` has a client already, that one is not used again.
   absl::Status Connect(const client::ClientOptions& settings, const char* name,
                        DatabaseFile::Options& options) {
-    const std::string key =
-        fmt::format("{}\n{}\n{}\n{}\n{}\n{}\n{}\n{}", settings.pd_addresses.front(),
-                    settings.keyspace, static_cast<int>(settings.api_version), settings.tls.ca,
-                    settings.tls.cert, settings.tls.key, settings.token, settings.token_file);
+    const std::string key = fmt::format(
+        "{}\n{}\n{}\n{}\n{}\n{}\n{}\n{}\n{}", settings.pd_addresses.front(), settings.zone,
+        settings.keyspace, static_cast<int>(settings.api_version), settings.tls.ca,
+        settings.tls.cert, settings.tls.key, settings.token, settings.token_file);
     MutexLock lock(mutex_);
     if (!clients_.contains(key) || clients_[key] == options.owned_client) {
       ASSIGN_OR_RETURN(auto client, client::ConnectTxn(settings));

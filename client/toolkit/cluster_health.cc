@@ -21,6 +21,7 @@
 #include "common/pdclient/leader_finder.h"
 #include "common/pdclient/majority.h"
 #include "common/pdclient/waiter.h"
+#include "common/rpc/detours.h"
 
 namespace flotilla::toolkit {
 namespace {
@@ -378,6 +379,7 @@ absl::StatusOr<ClusterState> LoadServers(client::Admin& admin, int64_t now_wall_
     }
     state.stores.push_back(std::move(one));
   }
+  if (const auto detours = admin.pd().detours()) state.detours = detours->All();
   RETURN_IF_ERROR(LoadReleases(admin, state));
   return state;
 }
@@ -413,6 +415,7 @@ absl::StatusOr<ClusterState> CollectClusterState(client::Session& session, int64
   if (absl::IsUnimplemented(described.status())) described.emplace();
   ASSIGN_OR_RETURN(const auto seen, std::move(described));
   CheckAllServers(session.probe(), state);
+  if (const auto detours = admin->pd().detours()) state.detours = detours->All();
   for (MemberState& member : state.members) {
     for (const membership::v1::MemberDetail& one : seen.members()) {
       if (one.member().id() != member.member.member_id() || one.is_leader() || one.answers())

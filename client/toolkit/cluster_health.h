@@ -90,6 +90,8 @@ struct ClusterState {
   std::vector<std::string> credential_notes;
   std::vector<std::string> quota_notes;
   std::vector<std::string> encryption_notes;
+  // The proxies through which this host reaches servers, by the addresses of those.
+  std::map<std::string, std::string> detours;
   // None: PD is older than release 0.3.0.
   std::optional<backup::v1::GetJobsResponse> backups;
   // Empty if PD is older than release 0.5.0.

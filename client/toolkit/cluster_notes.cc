@@ -49,6 +49,17 @@ void FindOwner(const std::vector<keyspacepb::KeyspaceMeta>& keyspaces,
 constexpr std::string_view kOption = "schedule.raise-cluster-version";
 constexpr size_t kMaxServersNamed = 5;
 
+void AddDetourNotes(const ClusterState& state, std::vector<std::string>& notes) {
+  std::map<std::string, std::vector<std::string>> by_proxy;
+  for (const auto& [address, proxy] : state.detours) by_proxy[proxy].push_back(address);
+  for (auto& [proxy, addresses] : by_proxy) {
+    const char* const more = addresses.size() > kMaxServersNamed ? " and others" : "";
+    addresses.resize(std::min(addresses.size(), kMaxServersNamed));
+    notes.push_back(fmt::format("this host reaches {}{} only through {}",
+                                fmt::join(addresses, ", "), more, proxy));
+  }
+}
+
 struct Server {
   std::string name;
   Release release;
@@ -258,6 +269,7 @@ std::string DescribeUpgrade(const ClusterState& state) {
 
 std::vector<std::string> FindNotes(const ClusterState& state) {
   std::vector<std::string> notes;
+  AddDetourNotes(state, notes);
   for (const auto& finding : state.health.findings()) {
     if (!finding.is_failure()) notes.push_back(finding.text());
   }

@@ -64,11 +64,15 @@ struct GrpcPdClient::Shared {
       : options(std::move(client_options)),
         loop(event_loop),
         random(client_random.Fork("calls")),
+        detours(options.takes_detours
+                    ? std::make_shared<rpc::Detours>(loop, pool, client_random.Fork("detours"),
+                                                     options.metrics)
+                    : nullptr),
         finder(std::make_shared<LeaderFinder>(
             loop, pool,
             LeaderFinder::Options{StripSchemes(options.endpoints),
                                   StripSchemes(options.fallback_endpoints), options.attempt_timeout,
-                                  options.member_refresh})),
+                                  options.member_refresh, detours})),
         tso(std::make_shared<TsoStream>(
             loop, finder,
             TsoStream::Limits{options.call_timeout, options.max_waiting_timestamps,
@@ -90,6 +94,7 @@ struct GrpcPdClient::Shared {
   const env::Random random;
   std::atomic<uint64_t> calls{0};
   std::atomic<bool> stopped{false};
+  const std::shared_ptr<rpc::Detours> detours;
   const std::shared_ptr<LeaderFinder> finder;
   const std::shared_ptr<TsoStream> tso;
   const std::shared_ptr<HeartbeatStream> heartbeats;
@@ -131,6 +136,12 @@ class GrpcPdClient::PendingCall final : public std::enable_shared_from_this<Pend
     options.timeout = std::max<env::Duration>(std::min(shared_->options.attempt_timeout, Left()),
                                               std::chrono::milliseconds(1));
     std::unique_ptr<Message> response(empty_response_->New());
+    if (shared_->detours != nullptr) {
+      constexpr env::Duration kSilence = std::chrono::milliseconds(800);
+      shared_->loop->RunAfter(kSilence, [weak = weak_from_this(), address = leader->address()] {
+        if (const auto self = weak.lock()) self->shared_->detours->OnSilent(address);
+      });
+    }
     shared_->loop->CallUnary(leader, method_, *request_, std::move(response), options,
                              [self = shared_from_this(), leader](
                                  absl::Status status, std::unique_ptr<Message> response) {
@@ -190,6 +201,10 @@ GrpcPdClient::~GrpcPdClient() {
 }
 
 ClusterId GrpcPdClient::cluster_id() const { return shared_->finder->cluster_id(); }
+
+std::shared_ptr<rpc::Detours> GrpcPdClient::detours() const { return shared_->detours; }
+
+std::string GrpcPdClient::LeaderProxy() const { return shared_->finder->proxy(); }
 
 void GrpcPdClient::GetTimestamps(uint32_t count, Callback<Timestamp> done) {
   shared_->tso->Get(count, std::move(done));

@@ -48,6 +48,8 @@ struct GrpcPdClientOptions {
   // Streams that were closed because they stalled are counted here. May be null; must
   // outlive the loop.
   metrics::Registry* metrics = nullptr;
+  // A leader that cannot be reached is called through another member.
+  bool takes_detours = false;
 };
 
 class GrpcPdClient final : public PdClient {
@@ -60,6 +62,8 @@ class GrpcPdClient final : public PdClient {
   ~GrpcPdClient() override;
 
   ClusterId cluster_id() const override;
+  std::shared_ptr<rpc::Detours> detours() const override;
+  std::string LeaderProxy() const override;
   void GetTimestamps(uint32_t count, Callback<Timestamp> done) override;
   void GetTimestampsBy(env::Instant deadline, uint32_t count, Callback<Timestamp> done) override;
   void SendRegionHeartbeat(pdpb::RegionHeartbeatRequest heartbeat) override;

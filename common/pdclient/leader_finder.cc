@@ -23,6 +23,20 @@ namespace {
 // the caller's next attempt.
 constexpr env::Duration kLeaderlessWait = std::chrono::milliseconds(250);
 
+// Each detour is an object of its own.
+bool IsSameLine(const std::shared_ptr<rpc::Channel>& known,
+                const std::shared_ptr<rpc::Channel>& used) {
+  return known != nullptr &&
+         (known == used || (!used->proxy().empty() && known->address() == used->address()));
+}
+
+std::vector<std::string> LeaderLast(std::vector<std::string> addresses,
+                                    const pdpb::Member& leader) {
+  const std::string last = leader.client_urls().empty() ? "" : StripScheme(leader.client_urls(0));
+  if (std::erase(addresses, last) > 0) addresses.push_back(last);
+  return addresses;
+}
+
 }  // namespace
 
 std::string StripScheme(std::string_view url) {
@@ -55,10 +69,29 @@ LeaderFinder::LeaderFinder(rpc::EventLoop* loop, rpc::ChannelPool* pool, Options
   CHECK(!options_.endpoints.empty());
 }
 
+std::shared_ptr<rpc::Channel> LeaderFinder::ChannelTo(const std::string& address) const {
+  return options_.detours == nullptr ? pool_->Get(address) : options_.detours->Get(pool_, address);
+}
+
+bool LeaderFinder::HasOtherWay(const rpc::Channel& channel) const {
+  return options_.detours != nullptr &&
+         options_.detours->ProxyOf(channel.address()) != channel.proxy();
+}
+
+void LeaderFinder::HandOut(std::shared_ptr<rpc::Channel> leader, ChannelCallback done) {
+  if (options_.detours == nullptr) return std::move(done)(std::move(leader));
+  options_.detours->AwaitWay(
+      leader->address(), options_.attempt_timeout,
+      [self = shared_from_this(), leader, done = std::move(done)]() mutable {
+        std::move(done)(self->HasOtherWay(*leader) ? self->ChannelTo(leader->address()) : leader);
+      });
+}
+
 void LeaderFinder::WithLeader(ChannelCallback done) {
   std::shared_ptr<rpc::Channel> leader;
   {
     MutexLock lock(mutex_);
+    if (leader_ != nullptr && HasOtherWay(*leader_)) leader_ = ChannelTo(leader_->address());
     // The address of a pod that has ended drops packets. A call would wait for it for seconds,
     // although the other members know the successor.
     if (leader_ != nullptr && leader_->IsDisconnected()) {
@@ -73,8 +106,7 @@ void LeaderFinder::WithLeader(ChannelCallback done) {
   }
   if (leader != nullptr) {
     // It was moved only where there is none. NOLINTNEXTLINE(bugprone-use-after-move)
-    std::move(done)(std::move(leader));
-    return;
+    return HandOut(std::move(leader), std::move(done));
   }
   auto round = std::make_shared<Round>();
   round->is_search = true;
@@ -83,8 +115,9 @@ void LeaderFinder::WithLeader(ChannelCallback done) {
 }
 
 void LeaderFinder::Invalidate(const std::shared_ptr<rpc::Channel>& channel) {
+  if (options_.detours != nullptr) options_.detours->OnRefused(channel->address());
   MutexLock lock(mutex_);
-  if (leader_ != channel || leader_ == nullptr) return;
+  if (!IsSameLine(leader_, channel)) return;
   leader_ = nullptr;
   ++leaders_left_;
 }
@@ -95,6 +128,7 @@ void LeaderFinder::GiveUp(const std::shared_ptr<rpc::Channel>& channel) {
 }
 
 void LeaderFinder::Suspect(const std::shared_ptr<rpc::Channel>& channel) {
+  if (options_.detours != nullptr) options_.detours->OnSilent(channel->address());
   {
     MutexLock lock(mutex_);
     if (std::exchange(is_suspecting_, true)) return;
@@ -105,17 +139,19 @@ void LeaderFinder::Suspect(const std::shared_ptr<rpc::Channel>& channel) {
                  channel](const absl::StatusOr<pdpb::GetMembersResponse>& answer) {
     MutexLock lock(self->mutex_);
     self->is_suspecting_ = false;
-    if (!answer.ok() || answer->leader().client_urls_size() == 0 || self->leader_ != channel)
+    if (!answer.ok() || answer->leader().client_urls_size() == 0 ||
+        !IsSameLine(self->leader_, channel))
       return;
     const std::string address = StripScheme(answer->leader().client_urls(0));
     if (address == channel->address()) return;
-    self->leader_ = self->pool_->Get(address);
+    self->leader_ = self->ChannelTo(address);
     ++self->leaders_left_;
   };
   Begin(round);
 }
 
 bool LeaderFinder::IsReplaced(const rpc::Channel& channel) {
+  if (HasOtherWay(channel)) return true;
   MutexLock lock(mutex_);
   return leader_ != nullptr && leader_->address() != channel.address();
 }
@@ -164,6 +200,10 @@ void LeaderFinder::OnAnswer(const std::shared_ptr<Round>& round, const std::stri
     }
   } else {
     Learn(*answer);
+    if (options_.detours != nullptr) {
+      options_.detours->OnReached(address);
+      options_.detours->SetMembers(LeaderLast(Addresses(), answer->leader()));
+    }
     if (answer->leader().client_urls_size() > 0) {
       OnLeader(answer->leader(), round->leaders_left);
       return round->Finish(std::move(answer));
@@ -192,7 +232,7 @@ void LeaderFinder::OnSearched(const absl::StatusOr<pdpb::GetMembersResponse>& an
     leader = absl::UnavailableError(
         ToAbsl(fmt::format("no PD member answers; {}", FromAbsl(answer.status().message()))));
   } else if (answer->leader().client_urls_size() > 0) {
-    leader = pool_->Get(StripScheme(answer->leader().client_urls(0)));
+    leader = ChannelTo(StripScheme(answer->leader().client_urls(0)));
   }
   std::vector<ChannelCallback> waiting;
   {
@@ -200,11 +240,12 @@ void LeaderFinder::OnSearched(const absl::StatusOr<pdpb::GetMembersResponse>& an
     searching_ = false;
     waiting.swap(waiting_);
   }
-  for (ChannelCallback& done : waiting) std::move(done)(leader);
+  for (ChannelCallback& done : waiting)
+    leader.ok() ? HandOut(*leader, std::move(done)) : std::move(done)(leader);
 }
 
 void LeaderFinder::OnLeader(const pdpb::Member& member, uint64_t leaders_left) {
-  const std::shared_ptr<rpc::Channel> leader = pool_->Get(StripScheme(member.client_urls(0)));
+  const std::shared_ptr<rpc::Channel> leader = ChannelTo(StripScheme(member.client_urls(0)));
   {
     MutexLock lock(mutex_);
     // The leader is dropped only when it fails or reports that it is not the leader. A response to

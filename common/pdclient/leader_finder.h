@@ -15,6 +15,7 @@
 #include "common/base/ids.h"
 #include "common/base/mutex.h"
 #include "common/rpc/channel.h"
+#include "common/rpc/detours.h"
 #include "common/rpc/event_loop.h"
 #include "tikv/pdpb.pb.h"
 
@@ -37,6 +38,8 @@ class LeaderFinder final : public std::enable_shared_from_this<LeaderFinder> {
     env::Duration attempt_timeout;
     // How often the member list is refreshed once a leader was found.
     env::Duration refresh;
+    // May be null.
+    std::shared_ptr<rpc::Detours> detours = nullptr;
   };
   LeaderFinder(rpc::EventLoop* loop, rpc::ChannelPool* pool, Options options);
 
@@ -49,17 +52,25 @@ class LeaderFinder final : public std::enable_shared_from_this<LeaderFinder> {
   void GiveUp(const std::shared_ptr<rpc::Channel>& channel);
   // `channel` is slow to answer, so the members are asked whether another one leads by now.
   void Suspect(const std::shared_ptr<rpc::Channel>& channel);
-  // Whether another member is known to lead.
+  // Whether another member is known to lead, or the way to this one has changed.
   bool IsReplaced(const rpc::Channel& channel);
   // The answer of a member that knows the leader or else of any; the first error when none answers.
   void AskMembers(MembersCallback done);
 
+  // Empty unless the leader is called through another member.
+  std::string proxy() {
+    MutexLock lock(mutex_);
+    return leader_ == nullptr ? "" : leader_->proxy();
+  }
   // 0 until a member has answered.
   ClusterId cluster_id() const { return ClusterId(cluster_id_.load()); }
 
  private:
   struct Round;
 
+  std::shared_ptr<rpc::Channel> ChannelTo(const std::string& address) const;
+  bool HasOtherWay(const rpc::Channel& channel) const;
+  void HandOut(std::shared_ptr<rpc::Channel> leader, ChannelCallback done);
   void Begin(const std::shared_ptr<Round>& round);
   void Ask(const std::shared_ptr<Round>& round, const std::vector<std::string>& addresses);
   void OnAnswer(const std::shared_ptr<Round>& round, const std::string& address,

@@ -34,6 +34,10 @@
 #include "tikv/metapb.pb.h"
 #include "tikv/pdpb.pb.h"
 
+namespace flotilla::rpc {
+class Detours;
+}  // namespace flotilla::rpc
+
 namespace flotilla::pdclient {
 
 template <typename T>
@@ -62,6 +66,10 @@ class PdClient {
 
   // 0 until PD was reached for the first time.
   virtual ClusterId cluster_id() const = 0;
+  // The ways to the servers of this cluster. Null: all are direct.
+  virtual std::shared_ptr<rpc::Detours> detours() const { return nullptr; }
+  // The member through which the leader is called. Empty: none.
+  virtual std::string LeaderProxy() const { return ""; }
 
   // --- Members
   // -------------------------------------------------------------------------------------

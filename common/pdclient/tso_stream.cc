@@ -191,13 +191,13 @@ void TsoStream::GiveUpIfStalled() {
 
 // A frozen leader breaks no stream, and the others replace it well before the stream times out.
 void TsoStream::LookForSuccessor() {
-  if (++quiet_sweeps_ < kSweepsUntilSuspicion || channel_ == nullptr || given_up_ ||
-      loop_->stopping())
-    return;
+  const bool is_quiet = ++quiet_sweeps_ >= kSweepsUntilSuspicion;
+  if (channel_ == nullptr || given_up_ || loop_->stopping()) return;
+  if (!is_quiet && channel_->proxy().empty()) return;
   if (finder_->IsReplaced(*channel_)) {
     given_up_ = true;
     stream_->Restart();
-  } else if (quiet_sweeps_ % kSweepsBetweenQuestions == 0) {
+  } else if (is_quiet && quiet_sweeps_ % kSweepsBetweenQuestions == 0) {
     finder_->Suspect(channel_);
   }
 }

@@ -239,6 +239,11 @@ void HealthJudge::FindBadLinks(const StoreMap& stores, env::Instant now,
            !stores.at(id).IsUnreachable(now);
   };
   for (const auto& [id, record] : records_) {
+    if (is_sound(id) && !record.health.pd_proxy().empty()) {
+      findings.push_back(FindingOf(
+          stores.at(id),
+          {"detour_to_pd", "reaches PD's leader only through " + record.health.pd_proxy()}));
+    }
     for (const liveness::v1::Link& there : record.health.links()) {
       const StoreId other(there.to());
       if (other <= id || !is_sound(id) || !is_sound(other)) continue;

@@ -98,6 +98,7 @@ void StoreHeartbeat::Ping() {
       AddHealth(MeasureHealth(), pings_->missed_stores, request);
     }
   }
+  if (request.has_health()) request.mutable_health()->set_pd_proxy(pd_->LeaderProxy());
   request.set_started_at_ms(started_ms_);
   request.set_store_id(store_id_.value());
   // Errors are not logged: an older PD lacks the call, and the heartbeat reports any other cause.

@@ -75,15 +75,19 @@ PeerRoute StreamPlan::Choose(const CachedRegion& region, StoreId before, bool ha
   }
   // If every other replica has failed, the leader remains.
   PeerRoute best = leader;
-  std::optional<int> fewest;
+  std::optional<std::pair<bool, int>> fewest;
   for (size_t i = 0; i < peers.size(); ++i) {
     const PeerRoute& peer = peers[(first + i) % peers.size()];
     const StoreLoad& load = stores_[peer.store_id];
     const bool is_wanted = options_.read_from == ReadFrom::kAnyReplica ||
                            (options_.read_from == ReadFrom::kLeader) == (peer.id == leader.id);
-    if (!is_wanted || now < load.avoided_until || (fewest && load.pieces >= *fewest)) continue;
+    const bool is_near = options_.read_from != ReadFrom::kLeader &&
+                         core_->locator().IsNear(peer.store_id, core_->options().zone, now);
+    const std::pair<bool, int> cost(!is_near, load.pieces);
+    if (!(is_wanted || is_near) || now < load.avoided_until || (fewest && cost >= *fewest))
+      continue;
     best = peer;
-    fewest = load.pieces;
+    fewest = cost;
   }
   ++stores_[best.store_id].pieces;
   return best;

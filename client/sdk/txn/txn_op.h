@@ -72,6 +72,17 @@ template <auto kMethod>
 class TxnOp : public MessageOp<kMethod, TxnOpBase> {
  protected:
   using MessageOp<kMethod, TxnOpBase>::MessageOp;
+
+  bool MayReadNearby() const override {
+    using Request = typename StoreCall<kMethod>::Request;
+    if constexpr (std::is_same_v<Request, kvrpcpb::GetRequest> ||
+                  std::is_same_v<Request, kvrpcpb::BatchGetRequest> ||
+                  std::is_same_v<Request, kvrpcpb::ScanRequest>) {
+      // A read without a timestamp must see the leader's memory locks.
+      return this->request_.version() != kMaxTimestamp;
+    }
+    return false;
+  }
 };
 
 // A transactional command on many keys. Its parts may resolve locks and wait between attempts.

@@ -21,12 +21,12 @@ namespace {
 constexpr env::Duration kConnectPatience = std::chrono::seconds(30);
 constexpr int kMaxRounds = 10'000;
 
-pdclient::GrpcPdClientOptions PdOptions(const client::ClientOptions& options,
-                                        metrics::Registry* metrics) {
+pdclient::GrpcPdClientOptions PdOptions(const client::ClientOptions& options, Process* process) {
   pdclient::GrpcPdClientOptions pd;
   pd.endpoints = options.pd_addresses;
   pd.call_timeout = options.connect_timeout;
-  pd.metrics = metrics;
+  pd.metrics = &process->metrics;
+  pd.takes_detours = options.forwarding && process->loop.fabric()->has_detours();
   return pd;
 }
 
@@ -36,9 +36,8 @@ struct ClientNode::Library {
   Library(Process* process, const client::ClientOptions& client_options, const env::Random& seed)
       : options(client_options),
         random(seed),
-        pd(std::make_unique<pdclient::GrpcPdClient>(PdOptions(options, &process->metrics),
-                                                    &process->loop, &process->pool,
-                                                    random.Fork("pd"))) {}
+        pd(std::make_unique<pdclient::GrpcPdClient>(PdOptions(options, process), &process->loop,
+                                                    &process->pool, random.Fork("pd"))) {}
 
   const client::ClientOptions options;
   const env::Random random;
@@ -62,6 +61,7 @@ struct ClientNode::DataPath {
               library->pd->cluster_id().value()},
              library->options),
         client(&core, &stores, &process->metrics) {
+    connector.SetDetours(library->pd->detours());
     stores.SetLocator(&locator);
     executor.SetWaker(process->scheduler.Add(&executor));
   }

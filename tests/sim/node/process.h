@@ -13,6 +13,8 @@
 #include "common/env/fail_stop.h"
 #include "common/metrics/registry.h"
 #include "common/rpc/channel.h"
+#include "common/rpc/health.h"
+#include "grpc/health.pb.h"
 #include "tests/sim/rpc/sim_event_loop.h"
 #include "tests/sim/rpc/sim_server.h"
 #include "tests/support/sim_world.h"
@@ -38,6 +40,9 @@ class Process final : public env::FailStop {
         mute_(std::move(mute)) {
     scheduler.SetWallSkew(error.wall_skew_ms);
     scheduler.Start();
+    health_.SetServing(true);
+    server.Bind({"grpc.health.v1.Health/Check", auth::kAnybody | auth::kUsers},
+                &rpc::HealthService::Check, &health_);
   }
   ~Process() override { loop.Stop(); }
 
@@ -63,6 +68,7 @@ class Process final : public env::FailStop {
   SimServer server;
 
  private:
+  rpc::HealthService health_;
   const std::string host_;
   Fabric* const fabric_;
   const std::function<void()> mute_;

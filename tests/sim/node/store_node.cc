@@ -25,11 +25,11 @@ constexpr std::string_view kPort = ":20160";
 // How long a call of PD may take while the store starts.
 constexpr env::Duration kPatience = std::chrono::seconds(12);
 
-pdclient::GrpcPdClientOptions PdOptions(const StoreNodeOptions& options,
-                                        metrics::Registry* metrics) {
+pdclient::GrpcPdClientOptions PdOptions(const StoreNodeOptions& options, Process& process) {
   pdclient::GrpcPdClientOptions pd;
   pd.endpoints = options.pd;
-  pd.metrics = metrics;
+  pd.metrics = &process.metrics;
+  pd.takes_detours = process.loop.fabric()->has_detours();
   return pd;
 }
 
@@ -56,9 +56,8 @@ struct StoreNode::Running {
       : process(node.host_, node.clock_, node.place_.world, node.place_.fabric,
                 [&node] { node.place_.network->Mute(node.id_, true); }),
         crash(random.Fork("crash")),
-        pd(std::make_unique<pdclient::GrpcPdClient>(PdOptions(node.options_, &process.metrics),
-                                                    &process.loop, &process.pool,
-                                                    random.Fork("pd"))) {}
+        pd(std::make_unique<pdclient::GrpcPdClient>(
+            PdOptions(node.options_, process), &process.loop, &process.pool, random.Fork("pd"))) {}
 
   rpc::AddressResolver Resolver() {
     return [this](StoreId store_id, absl::AnyInvocable<void(absl::StatusOr<std::string>) &&> done) {

@@ -79,6 +79,12 @@ struct ClientOptions {
   // is read again when it changes, as that of a Kubernetes service account does.
   std::string token = {};
   std::string token_file = {};
+
+  // A server that cannot be reached is called through another one.
+  bool forwarding = true;
+  // If set, reads go to a replica on a store whose label "zone" has this value. They return the
+  // same data as the leader would.
+  std::string zone = {};
 };
 
 }  // namespace flotilla::client

@@ -211,13 +211,15 @@ inline absl::StatusOr<boundary::Client*> OpenConnection(const ClientOptions& opt
   for (const std::string& address : options.pd_addresses) {
     pd_addresses.push_back(View(address));
   }
-  const boundary::SettingsV2 settings{SettingsOf(options, pd_addresses), options.threads,
-                                      View(options.token), View(options.token_file)};
+  const boundary::SettingsV3 settings{{SettingsOf(options, pd_addresses), options.threads,
+                                       View(options.token), View(options.token_file)},
+                                      options.forwarding,
+                                      View(options.zone)};
   absl::Status failure;
   const boundary::Done fail = [](void* context, const boundary::Answer* answer) {
     *static_cast<absl::Status*>(context) = StatusOf(*answer);
   };
-  boundary::Client* const client = boundary::flotilla_client_v2_connect(&settings, fail, &failure);
+  boundary::Client* const client = boundary::flotilla_client_v3_connect(&settings, fail, &failure);
   if (client == nullptr) return failure;
   return client;
 }

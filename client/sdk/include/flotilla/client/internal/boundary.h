@@ -51,6 +51,12 @@ struct SettingsV2 {
   Bytes token_file = {};
 };
 
+struct SettingsV3 {
+  SettingsV2 v2;
+  bool forwarding = true;
+  Bytes zone = {};
+};
+
 enum Command : int32_t {
   kGet,
   kPut,
@@ -123,6 +129,8 @@ using Done = void (*)(void* context, const Answer* answer);
 extern "C" {
 
 // Null after a failure, which `done` gets before the function returns.
+Client* flotilla_client_v3_connect(const SettingsV3* settings, Done done, void* context);
+// The same for programs that were compiled with the headers of 0.4.0.
 Client* flotilla_client_v2_connect(const SettingsV2* settings, Done done, void* context);
 // The same with one thread, for programs that were compiled with the headers of 0.1.0 to 0.3.0.
 Client* flotilla_client_v1_connect(const Settings* settings, Done done, void* context);
