@@ -18,8 +18,12 @@ constexpr size_t kMinSyncSamples = 5;
 constexpr size_t kMaxSyncSamples = 7;
 // A link's delay is the third longest of its last round trips. That shows a steady loss of packets,
 // but not a single pause.
-constexpr size_t kRoundTrips = 40;
+constexpr size_t kRoundTrips = 80;
 constexpr size_t kIgnoredRoundTrips = 2;
+constexpr size_t kPendingRoundTrips = 2;
+// A tick that is so late shows that threads wait for a core.
+constexpr env::Duration kLateTick = std::chrono::milliseconds(30);
+constexpr env::Duration kBacklogMemory = std::chrono::seconds(2);
 
 int64_t WholeMicros(env::Duration time) {
   return std::chrono::duration_cast<std::chrono::microseconds>(time).count();
@@ -52,11 +56,17 @@ void HealthMonitor::Partner::AddRoundTrip(int64_t micros) {
   fastest_us = std::min(fastest_us, micros);
   round_trips_us.push_back(micros);
   if (round_trips_us.size() > kRoundTrips) round_trips_us.pop_front();
-  if (round_trips_us.size() <= kIgnoredRoundTrips) return;
+  // The newest ones may still be excused.
+  if (round_trips_us.size() <= kIgnoredRoundTrips + kPendingRoundTrips) return;
   std::array<int64_t, kIgnoredRoundTrips + 1> longest = {};
-  std::partial_sort_copy(round_trips_us.begin(), round_trips_us.end(), longest.begin(),
-                         longest.end(), std::greater<>());
+  std::partial_sort_copy(round_trips_us.begin(), round_trips_us.end() - kPendingRoundTrips,
+                         longest.begin(), longest.end(), std::greater<>());
   delay_ms = static_cast<uint64_t>(longest.back() - fastest_us) / 1000;
+}
+
+void HealthMonitor::Partner::ExcuseRoundTrips() {
+  std::fill_n(round_trips_us.rbegin(), std::min(round_trips_us.size(), kPendingRoundTrips),
+              fastest_us);
 }
 
 uint64_t HealthMonitor::MillisOf(uint64_t ticks) const {
@@ -66,6 +76,9 @@ uint64_t HealthMonitor::MillisOf(uint64_t ticks) const {
 std::vector<net::Envelope> HealthMonitor::Tick(const Readings& readings, env::Instant now) {
   MutexLock lock(mutex_);
   ++tick_;
+  const bool is_late = now - std::exchange(ticked_at_, now) > config_->tick_interval + kLateTick;
+  last_backlog_ = is_late ? now : std::max(last_backlog_, readings.last_backlog);
+  symptoms_.set_is_busy(now < last_backlog_ + kBacklogMemory);
   MeasureStalls(readings);
   MeasureSyncs(readings.fastest_sync);
   MeasureLinks();
@@ -119,6 +132,7 @@ void HealthMonitor::MeasureLinks() {
     ++partner.silent_for;
     partner.blocked_for = partner.alive_until >= tick_ ? partner.blocked_for + 1 : 0;
     if (partner.alive_until == 0) continue;
+    if (symptoms_.is_busy() || partner.symptoms.is_busy()) partner.ExcuseRoundTrips();
     delays.push_back(partner.delay_ms);
     silences.push_back(partner.silent_for);
     blockages.push_back(partner.blocked_for);
@@ -162,16 +176,19 @@ std::shared_ptr<const Handicap> HealthMonitor::FindHandicap() const {
 std::vector<net::Envelope> HealthMonitor::MakeProbes(int64_t now_us) const {
   liveness::v1::Probe probe;
   probe.set_sent_us(now_us);
-  probe.set_is_beside_entries(tick_ / config_->heartbeat_ticks % 2 == 1);
   *probe.mutable_symptoms() = symptoms_;
   std::vector<net::Envelope> probes;
-  for (const auto& [id, partner] : partners_) {
-    const Lane& lane = partner.lanes[probe.is_beside_entries()];
-    probe.set_echo_us(lane.sent_us);
-    probe.set_held_us(now_us - lane.arrived_us);
-    probe.set_is_only_answer(partner.shares_until < tick_);
-    probes.push_back(net::MakeProbe(config_->store_id, id, Bytes(probe.SerializeAsString()),
-                                    probe.is_beside_entries()));
+  for (const bool is_beside_entries : {false, true}) {
+    if (is_beside_entries && tick_ / config_->heartbeat_ticks % 2 == 0) break;
+    probe.set_is_beside_entries(is_beside_entries);
+    for (const auto& [id, partner] : partners_) {
+      const Lane& lane = partner.lanes[is_beside_entries];
+      probe.set_echo_us(lane.sent_us);
+      probe.set_held_us(now_us - lane.arrived_us);
+      probe.set_is_only_answer(partner.shares_until < tick_);
+      probes.push_back(net::MakeProbe(config_->store_id, id, Bytes(probe.SerializeAsString()),
+                                      is_beside_entries));
+    }
   }
   return probes;
 }

@@ -56,6 +56,7 @@ class HealthMonitor {
     std::vector<StageState> appliers = {};
     uint32_t missed_raft_ticks = 0;
     env::Duration fastest_sync = env::Duration::max();
+    env::Instant last_backlog = env::Instant::min();
   };
 
   // `config` must outlive it.
@@ -96,6 +97,8 @@ class HealthMonitor {
   };
   struct Partner {
     void AddRoundTrip(int64_t micros);
+    // The latest round trips may have waited for a thread, and not for the network.
+    void ExcuseRoundTrips();
 
     std::array<Lane, 2> lanes;
     // These are ticks.
@@ -120,6 +123,8 @@ class HealthMonitor {
   const HostConfig* const config_;
   mutable Mutex mutex_;
   uint64_t tick_ ABSL_GUARDED_BY(mutex_) = 0;
+  env::Instant ticked_at_ ABSL_GUARDED_BY(mutex_);
+  env::Instant last_backlog_ ABSL_GUARDED_BY(mutex_) = env::Instant::min();
   Stall log_ ABSL_GUARDED_BY(mutex_);
   std::vector<Stall> appliers_ ABSL_GUARDED_BY(mutex_);
   RecentMaximum recent_stalls_ ABSL_GUARDED_BY(mutex_);

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
+#include "common/env/clock.h"
 #include "common/net/envelope.h"
 
 namespace flotilla::net {
@@ -21,6 +22,8 @@ class Transport {
     for (Envelope& envelope : envelopes) Send(std::move(envelope));
     envelopes.clear();
   }
+  // When messages last had to wait for a thread of this process.
+  virtual env::Instant last_backlog() const { return env::Instant::min(); }
 };
 
 // Where a transport delivers what comes in. Thread-safe, never blocks; may drop.

@@ -47,6 +47,8 @@ class EventLoop {
   // The loop is being stopped: what breaks now need not be repaired.
   virtual bool stopping() const = 0;
   virtual const env::Clock& clock() const = 0;
+  // When the loop was last too busy to look at the network.
+  virtual env::Instant last_backlog() const { return env::Instant::min(); }
 
   // Calls `method`, "package.Service/Method". `response`, empty, is filled and given to `done`,
   // once, on the loop thread. When the loop is stopping, `done` is called with Cancelled before

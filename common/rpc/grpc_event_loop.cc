@@ -204,6 +204,16 @@ void GrpcEventLoop::TakePriority() {
       name_, 20 - kNice);
 }
 
+// gRPC looks at the network only when its queue is empty. That takes system calls, while an event
+// that was queued already comes within a microsecond.
+void GrpcEventLoop::MeasureBacklog(env::Instant asked_at, bool was_empty) {
+  constexpr env::Duration kPollTime = std::chrono::microseconds(50);
+  constexpr env::Duration kBacklog = std::chrono::milliseconds(10);
+  const env::Instant now = clock_->Now();
+  if (asked_at - polls_.last > kBacklog) polls_.backlog_at.store(now, std::memory_order_relaxed);
+  if (was_empty || now - asked_at > kPollTime) polls_.last = now;
+}
+
 void GrpcEventLoop::Run() {
   int events_first = 0;
   int empty_polls = 0;
@@ -235,9 +245,11 @@ void GrpcEventLoop::Run() {
     }
     void* tag = nullptr;
     bool ok = false;
+    const env::Instant asked_at = clock_->Now();
     const grpc::CompletionQueue::NextStatus next = queue_->AsyncNext(&tag, &ok, until);
     polling_.store(false);
     if (next == grpc::CompletionQueue::SHUTDOWN) return;
+    MeasureBacklog(asked_at, next == grpc::CompletionQueue::TIMEOUT);
     if (next == grpc::CompletionQueue::GOT_EVENT) {
       Completion::Complete(tag, ok);
       empty_polls = 0;

@@ -71,6 +71,7 @@ class GrpcEventLoop final : public EventLoop {
   void RunAfter(env::Duration delay, Task task) override;
   bool stopping() const override { return stopping_.load(); }
   const env::Clock& clock() const override { return *clock_; }
+  env::Instant last_backlog() const override { return polls_.backlog_at; }
   void CallUnary(const std::shared_ptr<Channel>& channel, std::string_view method,
                  const Message& request, std::unique_ptr<Message> response,
                  const CallOptions& options, UnaryDone done) override;
@@ -123,6 +124,8 @@ class GrpcEventLoop final : public EventLoop {
   void RunPosted();
   void RunDueTimers();
   void Pause();
+  // The queue was asked for its next event at `asked_at`.
+  void MeasureBacklog(env::Instant asked_at, bool was_empty);
   // Shuts the queue down when the loop is stopping and nothing is left to do.
   void MaybeShutDown();
   bool IsShutDown();
@@ -139,6 +142,11 @@ class GrpcEventLoop final : public EventLoop {
   std::atomic<bool> has_posted_{false};
   // Set under the mutex, with the operations that it cancels.
   std::atomic<bool> stopping_{false};
+
+  struct {
+    env::Instant last;  // Loop thread only.
+    std::atomic<env::Instant> backlog_at{env::Instant::min()};
+  } polls_;
 
   Mutex mutex_;
   bool shut_down_ ABSL_GUARDED_BY(mutex_) = false;

@@ -238,6 +238,13 @@ void GrpcTransport::SendAll(std::vector<net::Envelope>& envelopes) {
   }
 }
 
+env::Instant GrpcTransport::last_backlog() const {
+  env::Instant last = shared_->loop->last_backlog();
+  for (const EventLoop* loop : shared_->options.further_loops)
+    last = std::max(last, loop->last_backlog());
+  return last;
+}
+
 // An append that overtakes the one before it is rejected, and so is what answers out of order
 // understood late; nothing else of Raft's depends on an order.
 GrpcTransport::Lane GrpcTransport::LaneOf(const net::Envelope& envelope) const {

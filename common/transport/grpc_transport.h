@@ -66,6 +66,7 @@ class GrpcTransport final : public net::Transport {
   // A message to this store itself is a programmer error of the host.
   void Send(net::Envelope envelope) override;
   void SendAll(std::vector<net::Envelope>& envelopes) override;
+  env::Instant last_backlog() const override;
 
   // Closes the streams to all stores; later messages are dropped.
   void Stop();

@@ -18,7 +18,7 @@ using liveness::v1::Symptoms;
 constexpr uint64_t kOutlierFactor = 4;
 // What stands still for so long has failed.
 constexpr uint64_t kFailureMs = 3000;
-constexpr uint64_t kSlowLinkMs = 100;
+constexpr uint64_t kSlowLinkMs = 75;
 constexpr uint64_t kSlowSyncUs = 20'000;
 
 struct Measure {

@@ -70,22 +70,6 @@ bool StoreHeartbeat::RunOnce() {
   return false;
 }
 
-// In a busy store probes wait behind requests, so their delay says nothing about the network.
-liveness::v1::ServerHealth StoreHeartbeat::MeasureHealth() {
-  constexpr env::Duration kBusyCpu = kPingInterval / 5;
-  // Round trips count for about this long.
-  constexpr env::Duration kBusyMemory = std::chrono::seconds(30);
-  liveness::v1::ServerHealth health = options_.host->Health();
-  if (options_.process_cpu == nullptr || !health.has_symptoms()) return health;
-  const env::Duration cpu = options_.process_cpu();
-  const env::Duration before = std::exchange(cpu_at_ping_, cpu);
-  if (before.count() > 0 && cpu - before > kBusyCpu) busy_until_ = clock_->Now() + kBusyMemory;
-  if (clock_->Now() >= busy_until_) return health;
-  health.mutable_symptoms()->clear_delay_ms();
-  for (liveness::v1::Link& link : *health.mutable_links()) link.clear_delay_ms();
-  return health;
-}
-
 void StoreHeartbeat::Ping() {
   using liveness::v1::PingRequest;
   using liveness::v1::PingResponse;
@@ -95,7 +79,7 @@ void StoreHeartbeat::Ping() {
     if (std::exchange(pings_->is_open, true)) return;
     if (options_.host != nullptr) {
       if (pings_->was_answered) options_.host->OnPdAnswered();
-      AddHealth(MeasureHealth(), pings_->missed_stores, request);
+      AddHealth(options_.host->Health(), pings_->missed_stores, request);
     }
   }
   if (request.has_health()) request.mutable_health()->set_pd_proxy(pd_->LeaderProxy());

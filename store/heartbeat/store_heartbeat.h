@@ -43,8 +43,6 @@ struct StoreHeartbeatOptions {
   OnStoreRemoved on_removed = nullptr;
   // Pings carry its health, and it learns of their answers. May be null.
   multiraft::Host* host = nullptr;
-  // May be null.
-  env::ThreadCpuClock process_cpu = nullptr;
 };
 
 // The stage that sends this store's heartbeats to PD.
@@ -78,7 +76,6 @@ class StoreHeartbeat final : public env::Stage {
 
   void Send();
   void Ping();
-  liveness::v1::ServerHealth MeasureHealth();
 
   const StoreId store_id_;
   const RegionIndex* const index_;
@@ -91,8 +88,6 @@ class StoreHeartbeat final : public env::Stage {
   std::atomic<bool> is_due_{false};
   env::Instant next_;
   env::Instant next_ping_{};
-  env::Duration cpu_at_ping_{};
-  env::Instant busy_until_{};
   // Shared with the callback, which may outlive the stage.
   const std::shared_ptr<Pings> pings_ = std::make_shared<Pings>();
   int64_t sent_seconds_;

@@ -113,5 +113,16 @@ TEST_F(HealthMonitorTest, OnlyAPartnerThatHasNotLostPdSucceedsOneThatHas) {
   EXPECT_TRUE(one_.monitor.handicap()->successors.contains(StoreId(2)));
 }
 
+TEST_F(HealthMonitorTest, ABacklogAtEitherEndIsNoDelayOfTheNetwork) {
+  delay_ += std::chrono::milliseconds(100);
+  for (int i = 0; i < 100; ++i) {
+    two_.readings.last_backlog = now_;
+    Ticks(1);
+    for (Side* side : {&one_, &two_}) ASSERT_EQ(side->monitor.Report().symptoms().delay_ms(), 0u);
+  }
+  Ticks(50);
+  EXPECT_EQ(one_.monitor.Report().symptoms().delay_ms(), 200u);
+}
+
 }  // namespace
 }  // namespace flotilla::multiraft
