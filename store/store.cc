@@ -224,7 +224,7 @@ absl::Status Store::Impl::OpenEngines() {
 
 absl::Status Store::Impl::OpenCore() {
   exchange_ =
-      std::make_unique<Exchange>(base_, storage_.identity, config_.raft.workers,
+      std::make_unique<Exchange>(base_, storage_.identity, config_,
                                  [this](StoreId store_id) { core_->ReportUnreachable(store_id); });
   StoreDependencies dependencies;
   dependencies.codec = &codec_;
@@ -324,7 +324,7 @@ absl::Status Store::Impl::Serve() {
   serving_->server.AddStream({.name = "flotilla.raft.v1.RaftTransport/Exchange",
                               .callers = auth::kStores,
                               .is_thread_safe = true},
-                             serving_->raft_receiver.acceptor());
+                             serving_->raft_receiver.acceptor(CompressionZone(config_)));
   RETURN_IF_ERROR(serving_->server.Start());
   exchange_->scheduler.Start();
   core_->FollowPd();

@@ -57,6 +57,9 @@ void AddAddresses(config::OptionSet& options, StoreConfig& config) {
        "allocated before, as `flotilla up` does. 0: PD allocates an id for a new store."});
   options.Add(&config.labels,
               {"labels", "Location of the store for placement rules, as key=value."});
+  options.Add(&config.raft.compression,
+              {"raft.compression",
+               "Compress Raft messages between stores whose labels have different zones."});
 }
 
 constexpr char kLeftToBudget[] = " 0: a share of memory.budget.";
@@ -313,6 +316,14 @@ void AddOptions(config::OptionSet& options, StoreConfig& config) {
     if (config.data_dir.empty()) return absl::InvalidArgumentError("data-dir must not be empty");
     return TidyLabels(config.labels);
   });
+}
+
+std::string CompressionZone(const StoreConfig& config) {
+  constexpr std::string_view kZone = "zone=";
+  for (const std::string& label : config.labels) {
+    if (config.raft.compression && label.starts_with(kZone)) return label.substr(kZone.size());
+  }
+  return "";
 }
 
 }  // namespace flotilla::store

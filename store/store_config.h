@@ -83,6 +83,7 @@ struct StoreConfig {
     uint64_t max_total_log_bytes = 0;  // 0: by the disk and the memory.
     int workers = 0;
     int apply_workers = 0;
+    bool compression = true;
   } raft;
 
   // PD may change them while the store runs.
@@ -93,6 +94,9 @@ struct StoreConfig {
     std::string format = "text";
   } log;
 };
+
+// The label "zone" for raft.compression. Empty: there is none, or the option is off.
+std::string CompressionZone(const StoreConfig& config);
 
 // Declares the options, which write to `config`; it must outlive the set.
 void AddOptions(config::OptionSet& options, StoreConfig& config);

@@ -116,7 +116,7 @@ struct Storage {
 
 // The stages' threads, and the transport to other stores. Destroyed when no stage runs any more.
 struct Exchange {
-  Exchange(Foundation& base, const StoreIdentity& identity, int streams,
+  Exchange(Foundation& base, const StoreIdentity& identity, const StoreConfig& config,
            net::UnreachableHandler on_unreachable)
       : scheduler(&base.clock),
         connector({identity.store_id, identity.cluster_id}, &base.loop, &base.pool,
@@ -124,8 +124,9 @@ struct Exchange {
         transport({.store_id = identity.store_id,
                    .cluster_id = identity.cluster_id,
                    .backoff = {},
-                   .replication_streams = streams,
-                   .further_loops = base.further_loops.all<rpc::EventLoop>()},
+                   .replication_streams = config.raft.workers,
+                   .further_loops = base.further_loops.all<rpc::EventLoop>(),
+                   .zone = CompressionZone(config)},
                   &base.loop, &base.pool, base.Resolver(), std::move(on_unreachable),
                   &base.metrics) {}
 

@@ -32,7 +32,9 @@ struct GrpcTransport::Shared {
             "flotilla_raft_messages_dropped_total",
             "Outgoing Raft messages dropped: queue full or store unreachable")),
         stalled(registry->AddCounter("flotilla_raft_streams_stalled_total",
-                                     "Raft streams closed because they stalled")) {}
+                                     "Raft streams closed because they stalled")),
+        saved(registry->AddCounter("flotilla_raft_compression_saved_bytes_total",
+                                   "Bytes saved by compressing Raft messages to other zones")) {}
 
   GrpcTransportOptions options;
   EventLoop* const loop;
@@ -43,6 +45,7 @@ struct GrpcTransport::Shared {
   metrics::Counter& batches;
   metrics::Counter& dropped;
   metrics::Counter& stalled;
+  metrics::Counter& saved;
   // Maximum interval between checks for a stalled stream.
   static constexpr env::Duration kLongestLook = std::chrono::seconds(1);
 };
@@ -96,7 +99,10 @@ class GrpcTransport::Link final : public StreamDelegate, public std::enable_shar
   }
   bool WantsStream() override { return queue_.size() > 0; }
   void OnIncoming(Message* message) override {
-    reads_packed_ = static_cast<raft::v1::ExchangeResponse*>(message)->reads_packed();
+    const auto& response = *static_cast<raft::v1::ExchangeResponse*>(message);
+    const std::string& zone = shared_->options.zone;
+    reads_packed_ = response.reads_packed();
+    crosses_zones_ = !zone.empty() && !response.zone().empty() && response.zone() != zone;
     watch_.OnAcknowledged(Now());
   }
 
@@ -117,6 +123,7 @@ class GrpcTransport::Link final : public StreamDelegate, public std::enable_shar
     batch.set_to_store(to_.value());
     auto* const sealed = static_cast<raft::v1::CheckedBatch*>(message);
     SealBatch(batch, sealed);
+    if (crosses_zones_) MaybeCompress(*sealed);
     sealed->set_acknowledge(watch_.OnSend(now));
     KeepLooking();
     shared_->sent.Increment(static_cast<double>(taken));
@@ -135,7 +142,7 @@ class GrpcTransport::Link final : public StreamDelegate, public std::enable_shar
     }
     watch_.OnDown();
     // The store may come back with an older release.
-    reads_packed_ = false;
+    reads_packed_ = crosses_zones_ = false;
     // What broke a stream may have spoiled its connection for the next one, such as the table that
     // headers are compressed with. One that could not connect waits before it tries again, and the
     // stream does so itself: both together would fail, and lose what is queued, when the store is
@@ -147,6 +154,16 @@ class GrpcTransport::Link final : public StreamDelegate, public std::enable_shar
 
  private:
   env::Instant Now() const { return loop_->clock().Now(); }
+
+  void MaybeCompress(raft::v1::CheckedBatch& sealed) {
+    constexpr size_t kMinBytes = 512;
+    // Values that are compressed or encrypted already should cost little time.
+    constexpr int kSkippedAfterFailure = 7;
+    const size_t bytes = sealed.batch().size();
+    if (bytes < kMinBytes || batches_to_skip_-- > 0) return;
+    batches_to_skip_ = TryCompress(sealed) ? 0 : kSkippedAfterFailure;
+    shared_->saved.Increment(static_cast<double>(bytes - sealed.batch().size()));
+  }
 
   std::shared_ptr<Channel> ChannelTo(const std::string& address) {
     if (channel_ == nullptr || channel_->address() != address) {
@@ -193,6 +210,8 @@ class GrpcTransport::Link final : public StreamDelegate, public std::enable_shar
   std::shared_ptr<Channel> channel_;
   StallWatch watch_;
   bool reads_packed_ = false;
+  bool crosses_zones_ = false;
+  int batches_to_skip_ = 0;
   bool looking_ = false;
   bool closed_ = false;
 };

@@ -47,6 +47,8 @@ struct GrpcTransportOptions {
   int replication_streams = 1;
   // The streams are spread over these and the transport's own loop. They must outlive it.
   std::vector<EventLoop*> further_loops = {};
+  // Batches to stores in other zones are compressed. Empty: none are.
+  std::string zone = {};
 };
 
 // Finds a store's host:port. Called on the loop thread before each attempt to connect; must not

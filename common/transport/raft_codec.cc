@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 #include <google/protobuf/repeated_field.h>
+#include <zstd.h>
 
 #include <algorithm>
 #include <utility>
@@ -285,6 +286,18 @@ absl::Status CheckMessage(const raft::Message& message) {
   return absl::OkStatus();
 }
 
+// It bounds the time of the sender's loop, and the memory that a damaged frame can ask for.
+constexpr size_t kMaxCompressedBatch = 16 << 20;
+
+// Empty: the frame is damaged.
+std::string ContentOf(const std::string& frame) {
+  const uint64_t size = ZSTD_getFrameContentSize(frame.data(), frame.size());
+  if (size > kMaxCompressedBatch) return "";
+  std::string content(size, '\0');
+  if (ZSTD_decompress(content.data(), size, frame.data(), frame.size()) != size) content.clear();
+  return content;
+}
+
 }  // namespace
 
 void EncodeEnvelope(const net::Envelope& envelope, raft::v1::Envelope* out) {
@@ -356,8 +369,22 @@ void SealBatch(const raft::v1::EnvelopeBatch& batch, raft::v1::CheckedBatch* out
   out->set_checksum(Xxh3(out->batch()));
 }
 
+bool TryCompress(raft::v1::CheckedBatch& sealed) {
+  const std::string& plain = sealed.batch();
+  if (plain.size() > kMaxCompressedBatch) return false;
+  std::string frame(plain.size() - plain.size() / 8, '\0');
+  const size_t size = ZSTD_compress(frame.data(), frame.size(), plain.data(), plain.size(), 1);
+  if (ZSTD_isError(size) != 0) return false;
+  frame.resize(size);
+  sealed.set_batch(std::move(frame));
+  sealed.set_is_compressed(true);
+  return true;
+}
+
 absl::Status OpenBatch(const raft::v1::CheckedBatch& sealed, raft::v1::EnvelopeBatch* out) {
-  if (Xxh3(sealed.batch()) != sealed.checksum() || !out->ParseFromString(sealed.batch())) {
+  const std::string content = sealed.is_compressed() ? ContentOf(sealed.batch()) : "";
+  const std::string& plain = sealed.is_compressed() ? content : sealed.batch();
+  if (Xxh3(plain) != sealed.checksum() || !out->ParseFromString(plain)) {
     return absl::DataLossError(ToAbsl(fmt::format(
         "a batch of raft messages, {} bytes, was damaged in transit", sealed.batch().size())));
   }

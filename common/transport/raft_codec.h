@@ -38,6 +38,8 @@ absl::StatusOr<net::Envelope> DecodeEnvelope(raft::v1::Envelope* in, StoreId fro
 
 // The batch as it goes over the wire, with its checksum.
 void SealBatch(const raft::v1::EnvelopeBatch& batch, raft::v1::CheckedBatch* out);
+// False, without a change, unless that saves an eighth.
+bool TryCompress(raft::v1::CheckedBatch& sealed);
 // DataLoss when it was damaged on its way.
 absl::Status OpenBatch(const raft::v1::CheckedBatch& sealed, raft::v1::EnvelopeBatch* out);
 

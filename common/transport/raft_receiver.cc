@@ -17,8 +17,8 @@ namespace {
 class Exchange final
     : public TypedStreamHandler<raft::v1::CheckedBatch, raft::v1::ExchangeResponse> {
  public:
-  Exchange(const RaftReceiver* receiver, std::shared_ptr<StreamControl> control)
-      : receiver_(receiver), control_(std::move(control)) {}
+  Exchange(const RaftReceiver* receiver, std::shared_ptr<StreamControl> control, std::string zone)
+      : receiver_(receiver), control_(std::move(control)), zone_(std::move(zone)) {}
 
   // Raft resends lost messages.
   bool EndsOnlyWhenQuiet() const override { return false; }
@@ -36,12 +36,14 @@ class Exchange final
   }
   bool Fill(raft::v1::ExchangeResponse* response) override {
     response->set_reads_packed(owes_answer_);
+    if (owes_answer_) response->set_zone(zone_);
     return std::exchange(owes_answer_, false);
   }
 
  private:
   const RaftReceiver* const receiver_;
   const std::shared_ptr<StreamControl> control_;
+  const std::string zone_;
   bool owes_answer_ = false;
 };
 
@@ -63,9 +65,9 @@ RaftReceiver::RaftReceiver(StoreId store_id, ClusterId cluster_id, net::MessageH
           "flotilla_raft_batches_misdirected_total",
           "Received batches of Raft messages for another store or from another cluster")) {}
 
-StreamAcceptor RaftReceiver::acceptor() {
-  return [this](std::shared_ptr<StreamControl> control) {
-    return std::make_shared<Exchange>(this, std::move(control));
+StreamAcceptor RaftReceiver::acceptor(std::string zone) {
+  return [this, zone = std::move(zone)](std::shared_ptr<StreamControl> control) {
+    return std::make_shared<Exchange>(this, std::move(control), zone);
   };
 }
 

@@ -5,6 +5,8 @@
 #ifndef FLOTILLA_COMMON_TRANSPORT_RAFT_RECEIVER_H_
 #define FLOTILLA_COMMON_TRANSPORT_RAFT_RECEIVER_H_
 
+#include <string>
+
 #include "absl/status/status.h"
 #include "common/base/tunable.h"
 #include "common/env/wake_gate.h"
@@ -31,8 +33,8 @@ class RaftReceiver {
   // For a server that started before its cluster had an id. Thread-safe.
   void SetClusterId(ClusterId id) { cluster_id_.Set(id); }
 
-  // The receiver must outlive the server.
-  StreamAcceptor acceptor();
+  // The receiver must outlive the server. Senders in another `zone` compress their batches.
+  StreamAcceptor acceptor(std::string zone = "");
 
   // Delivers what is well-formed; the status says what is wrong with the batch as a whole.
   absl::Status Deliver(const raft::v1::CheckedBatch& sealed) const;
