@@ -29,6 +29,7 @@ ReplicaOptions MakeReplicaOptions(const PdConfig& config) {
   options.host.election_timeout_ticks = config.raft.election_ticks;
   options.host.heartbeat_ticks = config.raft.heartbeat_ticks;
   options.host.monitors_health = true;
+  options.host.leader_priority = config.leader_priority;
   options.host.max_log_entries = config.raft.max_log_entries;
   options.host.slow_after = config.log.slow_requests;
   options.host.entry_cache_bytes = 16 * kMiB;

@@ -43,6 +43,12 @@ void AddAddresses(config::OptionSet& options, PdConfig& config) {
       {"initial-cluster",
        "The initial members of a new cluster, including this one, as name=host:port: 1, 3 or 5. "
        "Empty: only this member. Once the cluster exists, its own list of members applies."});
+  options.Add(&config.leader_priority,
+              {"leader-priority",
+               "PD's leader hands over to a healthy member with a higher priority. Raise it on the "
+               "members in the zone of the applications.",
+               "level"},
+              {0, 100});
   options.AddAddresses(
       &config.join,
       {"join",

@@ -29,6 +29,7 @@ struct PdConfig {
   std::vector<std::string> initial_cluster;
   // host:port of members of a cluster that this one joins.
   std::vector<std::string> join;
+  uint32_t leader_priority = 0;
 
   config::ConnectionLimits server;
   int cpu_budget_cores = 0;

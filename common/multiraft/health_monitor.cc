@@ -79,6 +79,7 @@ std::vector<net::Envelope> HealthMonitor::Tick(const Readings& readings, env::In
   const bool is_late = now - std::exchange(ticked_at_, now) > config_->tick_interval + kLateTick;
   last_backlog_ = is_late ? now : std::max(last_backlog_, readings.last_backlog);
   symptoms_.set_is_busy(now < last_backlog_ + kBacklogMemory);
+  symptoms_.set_leader_priority(config_->leader_priority);
   MeasureStalls(readings);
   MeasureSyncs(readings.fastest_sync);
   MeasureLinks();

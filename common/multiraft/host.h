@@ -41,6 +41,8 @@ struct HostConfig {
   uint32_t heartbeat_ticks = 3;
   // It probes its partners, and its leaders resign without progress (health_monitor.h).
   bool monitors_health = false;
+  // Probes pass it on to the partners.
+  uint32_t leader_priority = 0;
   // A group hibernates (hibernation_keeper.h) after being idle this long, or as long as it was in
   // use; 0: never. After max_hibernation_ticks at the latest, each member checks that the others
   // are still alive.

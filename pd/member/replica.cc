@@ -152,6 +152,7 @@ std::vector<HealthFinding> Replica::JudgeMembers() {
   }
   std::vector<HealthFinding> findings;
   const std::map<uint64_t, Ailment> outliers = FindOutliers(servers);
+  MaybeYield(health, outliers);
   for (const auto& [id, ailment] : outliers) {
     servers.erase(id);
     const std::optional<Member> member = members_.Find(PeerId(id));
@@ -167,6 +168,24 @@ std::vector<HealthFinding> Replica::JudgeMembers() {
       std::next(servers.begin(), now.time_since_epoch() / kHandOverInterval % std::ssize(servers));
   host_->TransferLeadership(kMetaGroup, PeerId(successor->first), nullptr);
   return findings;
+}
+
+void Replica::MaybeYield(const liveness::v1::ServerHealth& health,
+                         const std::map<uint64_t, Ailment>& outliers) {
+  constexpr uint64_t kTroubleMs = 2000;
+  std::map<uint64_t, uint32_t> healthy;
+  for (const liveness::v1::Link& link : health.links()) {
+    if (link.symptoms().leader_priority() > 0 && !outliers.contains(link.to()) &&
+        std::max(link.silent_ms(), link.blocked_ms()) < kTroubleMs &&
+        std::ranges::count(members_.conf_state().voters, PeerId(link.to())) > 0) {
+      healthy[link.to()] = link.symptoms().leader_priority();
+    }
+  }
+  const auto chosen =
+      preference_.Choose(health.symptoms().leader_priority(), healthy, deps_.clock->Now());
+  if (!chosen.has_value()) return;
+  LOG_INFO("PD leader: handing over to a member with leader-priority {}", healthy.at(*chosen));
+  host_->TransferLeadership(kMetaGroup, PeerId(*chosen), nullptr);
 }
 
 absl::Status Replica::GroupNotFound(RegionId region_id) const {

@@ -14,6 +14,7 @@
 #include "common/env/fail_stop.h"
 #include "common/multiraft/host.h"
 #include "pd/leader/leadership.h"
+#include "pd/member/leader_preference.h"
 #include "pd/member/members.h"
 #include "pd/member/membership.h"
 #include "pd/member/raft_meta_store.h"
@@ -99,11 +100,14 @@ class Replica final : public multiraft::Tenant {
   absl::Status MakeFirstState();
   // On the leadership's thread; see MemberActions.
   std::vector<HealthFinding> JudgeMembers();
+  void MaybeYield(const liveness::v1::ServerHealth& health,
+                  const std::map<uint64_t, Ailment>& outliers);
 
   const ReplicaDependencies deps_;
   Members members_;
   KeyHistory keys_;
   env::Instant next_hand_over_;
+  LeaderPreference preference_;
   const std::shared_ptr<multiraft::LeaderLease> lease_ = std::make_shared<multiraft::LeaderLease>();
   // Destroyed in reverse: the host, whose threads call the other two, first.
   std::unique_ptr<RaftMetaStore> store_;
