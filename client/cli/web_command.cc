@@ -90,6 +90,7 @@ class WebCommand final : public Command {
     }
     // Before any thread starts.
     context.processes.CatchInterrupts();
+    context.processes.QueueLogLines();
     base::SetLogLevel(log_level_).IgnoreError();
     options_.client = context.client_options;
     options_.max_connections = rpc::FitConnections(options_.max_connections, kWebOtherFiles);

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "client/cli/local/process_control.h"
+#include "common/env/process.h"
 
 namespace flotilla::cli {
 
@@ -21,6 +22,7 @@ class PosixProcesses final : public ProcessControl {
   absl::StatusOr<std::string> FindProgram(const std::string& base_name) override;
   bool Pause(env::Duration wait) override;
   void CatchInterrupts() override;
+  void QueueLogLines() override { env::QueueLogLines(); }
   TerminalSize SizeOfTerminal() override;
 
  private:

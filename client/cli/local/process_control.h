@@ -46,6 +46,8 @@ class ProcessControl {
   virtual bool Pause(env::Duration wait) = 0;
   // From now on these signals end Pause and not the process. On the main thread.
   virtual void CatchInterrupts() = 0;
+  // From now on no thread waits for a log line. Once, after CatchInterrupts.
+  virtual void QueueLogLines() {}
   // Returns the current size of the terminal at standard output, which can change at any time.
   virtual TerminalSize SizeOfTerminal() = 0;
 };
