@@ -293,14 +293,14 @@ class GrpcStoreConnector::Connection final : public StoreConnection,
     RpcThreads::Turn turn = is_wait ? nullptr : TakeTurn();
     const Line line = LineOf(turn.get());
     if (line.channel == nullptr) return std::move(done)(ShutDown());
-    // A wait is silent by design, so it causes no probes.
+    // A wait is silent by design, so it causes probes only when it has failed.
     if (is_wait ? watch_->is_silent() : !watch_->BeginCall()) return std::move(done)(Silent());
     const std::shared_ptr<const int> lane = is_wait ? TakeLaneForWait() : nullptr;
-    auto on_answer = [response, lane, watch = is_wait ? nullptr : watch_, turn = std::move(turn),
+    auto on_answer = [response, lane, is_wait, watch = watch_, turn = std::move(turn),
                       done = std::move(done)](const absl::Status& status,
                                               const std::unique_ptr<Message>& answer) mutable {
       turn.reset();
-      if (watch != nullptr) watch->EndCall(status);
+      if (!is_wait || (!status.ok() && watch->BeginCall())) watch->EndCall(status);
       if (!status.ok()) return std::move(done)(FromUnary(status));
       response->GetReflection()->Swap(response, answer.get());
       std::move(done)(absl::OkStatus());

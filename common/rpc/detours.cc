@@ -143,8 +143,8 @@ void Detours::BeginRace(const std::string& address, bool is_first_contact) {
 
 std::vector<std::string> Detours::ProxiesFor(const std::string& address) {
   std::vector<std::string> proxies = {""};
-  const auto add = [&, &ways = ways_](const std::string& proxy) {
-    if (proxy != address && std::ranges::count(proxies, proxy) == 0 && ways[proxy].proxy.empty())
+  const auto add = [&](const std::string& proxy) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
+    if (proxy != address && std::ranges::count(proxies, proxy) == 0 && ways_[proxy].proxy.empty())
       proxies.push_back(proxy);
   };
   // Among equals the present proxy stays.
