@@ -11,6 +11,7 @@ namespace {
 // hosts stall in turn, and moving leaders would only add work.
 constexpr uint64_t kClearlyBetter = 4;
 constexpr uint64_t kPdPatienceMs = 3000;
+constexpr uint64_t kCongestedMs = 300;
 // These two are counted in election timeouts.
 constexpr uint64_t kStallPeriod = 10;
 constexpr uint64_t kSyncMemory = 30;
@@ -139,6 +140,7 @@ void HealthMonitor::MeasureLinks() {
     blockages.push_back(partner.blocked_for);
   }
   symptoms_.set_delay_ms(LowerMedian(delays));
+  congested_for_ = symptoms_.delay_ms() >= kCongestedMs ? congested_for_ + 1 : 0;
   symptoms_.set_silent_ms(MillisOf(LowerMedian(silences)));
   symptoms_.set_blocked_ms(MillisOf(LowerMedian(blockages)));
 }
@@ -156,16 +158,23 @@ std::shared_ptr<const Handicap> HealthMonitor::FindHandicap() const {
     handicap.blocked[id] = partner.blocked_for;
     if (handicap.stall.empty()) lasted_ms = std::max(lasted_ms, MillisOf(partner.blocked_for));
   }
-  const bool lacks_only_pd = handicap.stall.empty() && handicap.blocked.empty();
-  if (lacks_only_pd) {
+  bool lacks_only_pd = false;
+  if (handicap.stall.empty() && handicap.blocked.empty()) {
     // A leader needs timestamps for transactions and feeds, and PD cannot tell it to hand over.
     lasted_ms = MillisOf(pd_silent_for_.value_or(0));
-    if (lasted_ms < std::max(kPdPatienceMs, MillisOf(timeout))) return nullptr;
-    handicap.stall = "it does not reach PD";
+    lacks_only_pd = lasted_ms >= std::max(kPdPatienceMs, MillisOf(timeout));
+    // PD's transfers fail behind a full link, because no successor catches up in time.
+    handicap.is_only_slow = !lacks_only_pd && congested_for_ >= 3 * timeout;
+    if (!lacks_only_pd && !handicap.is_only_slow) return nullptr;
+    if (handicap.is_only_slow) lasted_ms = MillisOf(timeout);
+    handicap.stall = lacks_only_pd ? "it does not reach PD" : "its links are congested";
   }
   for (const auto& [id, partner] : partners_) {
     const uint64_t its_silence_ms = partner.symptoms.recent_pd_silence_ms();
     if (lacks_only_pd && (its_silence_ms == 0 || its_silence_ms > kPdPatienceMs / 2)) continue;
+    if (handicap.is_only_slow &&
+        partner.symptoms.delay_ms() > symptoms_.delay_ms() / kClearlyBetter)
+      continue;
     if (partner.alive_until >= tick_ && partner.symptoms.blocked_ms() < MillisOf(timeout) &&
         partner.symptoms.recent_stall_ms() <= lasted_ms / kClearlyBetter) {
       handicap.successors.insert(id);

@@ -30,6 +30,8 @@ namespace flotilla::multiraft {
 struct Handicap {
   // What has stopped, in words. Empty: only some links have.
   std::string_view stall;
+  // It still makes progress, so a transfer gets more time.
+  bool is_only_slow = false;
   // For so many ticks these partners have been alive, but out of the reach of entries.
   std::map<StoreId, uint64_t> blocked;
   // The partners that are clearly better off.
@@ -123,6 +125,7 @@ class HealthMonitor {
   const HostConfig* const config_;
   mutable Mutex mutex_;
   uint64_t tick_ ABSL_GUARDED_BY(mutex_) = 0;
+  uint64_t congested_for_ ABSL_GUARDED_BY(mutex_) = 0;
   env::Instant ticked_at_ ABSL_GUARDED_BY(mutex_);
   env::Instant last_backlog_ ABSL_GUARDED_BY(mutex_) = env::Instant::min();
   Stall log_ ABSL_GUARDED_BY(mutex_);

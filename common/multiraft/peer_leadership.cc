@@ -62,7 +62,8 @@ void Peer::MaybeResign() {
     resigned_.tick = env_->pulses.now();
     if (stall.empty()) resigned_.count = std::min(resigned_.count + 1, kMaxPatienceDoublings);
     StartTransfer(FittestSuccessor()).IgnoreError();
-  } else if (ticks >= env_->config->heartbeat_ticks) {
+  } else if (ticks >=
+             (env_->health.handicap->is_only_slow ? 3 * timeout : env_->config->heartbeat_ticks)) {
     Wake();
     lease_.OnNotLeader();
     node_->Resign(FittestSuccessor());
