@@ -2,8 +2,15 @@
 
 #include "common/base/status_macros.h"
 #include "common/rpc/channel.h"
+#include "grpc/health.pb.h"
 
 namespace flotilla::rpc {
+namespace {
+
+constexpr env::Duration kRelayWatchInterval = std::chrono::milliseconds(500);
+constexpr env::Duration kRelayProbeTimeout = std::chrono::seconds(2);
+
+}  // namespace
 
 class StreamRelay::TargetSide final : public ClientStreamHandler {
  public:
@@ -15,6 +22,7 @@ class StreamRelay::TargetSide final : public ClientStreamHandler {
   void OnIncoming(Message* response) override {
     MutexLock lock(relay_->mutex_);
     if (relay_->outcome_.has_value()) return;
+    relay_->waits_since_.reset();
     const absl::Status status = relay_->Push(relay_->responses_, *static_cast<Opaque*>(response));
     if (!status.ok()) relay_->EndLocked(status);
   }
@@ -24,6 +32,7 @@ class StreamRelay::TargetSide final : public ClientStreamHandler {
         !relay_->Pop(relay_->requests_, *static_cast<Opaque*>(request)))
       return false;
     relay_->has_sent_ = true;
+    if (!relay_->waits_since_.has_value()) relay_->waits_since_ = relay_->loop_->clock().Now();
     return true;
   }
   // A stream that was cancelled ends only when a read fails.
@@ -54,6 +63,33 @@ void StreamRelay::Connect(const std::shared_ptr<Channel>& target, const std::str
   target_ = loop_->OpenStream(target, method, std::make_shared<TargetSide>(shared_from_this()));
   if (target_ == nullptr) return EndLocked(absl::UnavailableError("the server is shutting down"));
   client_->Wake();
+  WatchLater(target);
+}
+
+void StreamRelay::WatchLater(const std::shared_ptr<Channel>& target) {
+  loop_->RunAfter(kRelayWatchInterval, [weak = weak_from_this(), target] {
+    if (const auto self = weak.lock(); self != nullptr && !self->loop_->stopping())
+      self->Watch(target);
+  });
+}
+
+// client-go checks only the proxy's health, so it would wait for a frozen target for ever.
+void StreamRelay::Watch(const std::shared_ptr<Channel>& target) {
+  const env::Instant now = loop_->clock().Now();
+  {
+    MutexLock lock(mutex_);
+    if (now - waits_since_.value_or(now) < kRelayWatchInterval) return WatchLater(target);
+  }
+  const auto on_answer = [self = shared_from_this(), target, now](const auto& answer) {
+    MutexLock lock(self->mutex_);
+    const bool has_waited = std::exchange(self->waits_since_, std::nullopt).value_or(now) < now;
+    if (!has_waited || !absl::IsDeadlineExceeded(answer.status())) return self->WatchLater(target);
+    self->EndLocked(
+        absl::UnavailableError(target->address() + " does not answer the forwarding server"));
+  };
+  CallUnary<grpc::health::v1::HealthCheckResponse>(loop_, target, "grpc.health.v1.Health/Check",
+                                                   grpc::health::v1::HealthCheckRequest(),
+                                                   {.timeout = kRelayProbeTimeout}, on_answer);
 }
 
 void StreamRelay::End(absl::Status status) {

@@ -52,6 +52,8 @@ class StreamRelay final : public TypedStreamHandler<Opaque, Opaque>,
 
   void OnMessage(Opaque* request) override;
   bool Fill(Opaque* response) override;
+  void WatchLater(const std::shared_ptr<Channel>& target);
+  void Watch(const std::shared_ptr<Channel>& target);
   absl::Status Push(Pipe& pipe, Opaque& message) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   bool Pop(Pipe& pipe, Opaque& message) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void StopRequests(const absl::Status& reason) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
@@ -66,6 +68,8 @@ class StreamRelay final : public TypedStreamHandler<Opaque, Opaque>,
   Pipe requests_ ABSL_GUARDED_BY(mutex_);
   Pipe responses_ ABSL_GUARDED_BY(mutex_);
   bool has_sent_ ABSL_GUARDED_BY(mutex_) = false;
+  // When the first request since the last response was sent.
+  std::optional<env::Instant> waits_since_ ABSL_GUARDED_BY(mutex_);
   bool is_half_closed_ ABSL_GUARDED_BY(mutex_) = false;
   // Not OK: why further requests are dropped.
   absl::Status refusal_ ABSL_GUARDED_BY(mutex_);
