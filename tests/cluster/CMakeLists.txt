@@ -70,3 +70,6 @@ set_tests_properties(cluster_bulk_test cluster_users_test cluster_teams_test clu
 # A build with a sanitizer has no heap profile.
 set_tests_properties(cluster_debug_test PROPERTIES LABELS "slow;processes;measures")
 set_tests_properties(cluster_hung_read_time_test PROPERTIES LABELS "slow;processes;alone")
+# A sanitizer's runtime must come before any preloaded library.
+flotilla_cluster_script(cluster_one_address_test one_address_test.py OneAddressTest)
+set_tests_properties(cluster_one_address_test PROPERTIES LABELS "slow;processes;measures")

@@ -77,6 +77,7 @@ absl::Status Availability::Prepare() {
   if (random_.Chance(0.3)) RETURN_IF_ERROR(PinLeaders(cluster_.stores().front()->id()));
   ClientNodeOptions options{.library = {}, .keyspace = kProbedKeyspace};
   options.library.pd_addresses.clear();
+  options.library.zone = cluster_.plan().client.library.zone;
   for (const auto& member : cluster_.pd()) options.library.pd_addresses.push_back(member->host());
   if (random_.Chance(0.25)) options.library.transport = client::Transport::kUnary;
   const auto is_connected = std::make_shared<bool>(false);
@@ -177,6 +178,7 @@ void Availability::CheckVerdict(LastingFault::Verdict verdict, const Victim& vic
   if (!Await(
           cluster_, [&] { return cluster_.PdLeader() != nullptr; }, kBound))
     return complain("PD has no leader");
+  if (verdict == Verdict::kSeveral) return;
   PdNode& leader = *cluster_.PdLeader();
   bool is_named = false;
   const liveness::v1::HealthReport report = leader.Leading()->cluster.Health();

@@ -1,60 +1,17 @@
 // The client library while PD or a store is silent.
 #include <gtest/gtest.h>
 
-#include <optional>
-
-#include "common/base/log.h"
 #include "flotilla/client/internal/undetermined.h"
 #include "tests/sim/cluster.h"
 #include "tests/sim/node/txn_process.h"
+#include "tests/sim/timed_client.h"
 
 namespace flotilla::sim {
 namespace {
 
-using std::chrono::milliseconds;
 using std::chrono::seconds;
 
-class ClientDeadlinesTest : public ::testing::Test {
- protected:
-  void SetUp() override {
-    CHECK_OK(base::SetLogLevel("error"));
-    ASSERT_TRUE(cluster_.Start().ok());
-    cluster_.world().RunFor(seconds(20));
-  }
-
-  // Sets `took_ms_`.
-  absl::Status Time(const auto& start) {
-    std::optional<absl::Status> result;
-    const env::Instant began = cluster_.world().now();
-    start([&](absl::Status status) { result = std::move(status); });
-    CHECK(cluster_.world().RunUntil([&] { return result.has_value(); }, seconds(60)));
-    took_ms_ = env::Millis(cluster_.world().now() - began);
-    return *result;
-  }
-  absl::Status Put(const std::string& value, milliseconds timeout = {}) {
-    return Time([&](auto done) { raw().PutAsync("k", value, {.timeout = timeout}, done); });
-  }
-  std::string Get() {
-    std::string found;
-    CHECK_OK(Time([&](auto done) {
-      raw().GetAsync("k", {}, [&found, done](const auto& value) {
-        if (value.ok()) found = value->value_or("nothing");
-        done(value.status());
-      });
-    }));
-    return found;
-  }
-  client::RawClient& raw() { return cluster_.clients().front()->raw(); }
-  StoreNode& Leader() {
-    return *cluster_.StoreOf(StoreId(cluster_.Led().front()->self.store_id()));
-  }
-  void FreezePd() {
-    for (auto& member : cluster_.pd()) member->scheduler().Pause();
-  }
-
-  Cluster cluster_{Plan::Draw(1, Profile::kLasting)};
-  int64_t took_ms_ = 0;
-};
+using ClientDeadlinesTest = TimedClientTest;
 
 TEST_F(ClientDeadlinesTest, AWriteWithoutARouteEndsInTimeAndIsNeverSent) {
   FreezePd();

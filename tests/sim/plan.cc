@@ -331,6 +331,13 @@ void MonitorHealth(Plan& plan) {
   plan.store.core.host.monitors_health = plan.pd.replica.host.monitors_health = true;
 }
 
+void DrawEighteenthEdition(env::Random random, Profile profile, Plan& plan) {
+  plan.has_detours = true;
+  if (random.Chance(0.3)) plan.client.library.zone = "store1";
+  if (profile != Profile::kQuiet && profile != Profile::kLasting && random.Chance(0.3))
+    plan.faults.push_back({"cut-clients", 2});
+}
+
 // The bound on an outage is promised for default options, so no limit is made tiny.
 Plan DrawLasting(uint64_t seed) {
   env::Random random = env::Random(seed).Fork("lasting");
@@ -352,6 +359,7 @@ Plan DrawLasting(uint64_t seed) {
   host.hibernate_after_ticks = OneOf<uint32_t>(random, {0, 3, 30});
   if (random.Chance(0.3)) plan.txn = {.clients = 1, .slots = 2, .max_pause = milliseconds(400)};
   MonitorHealth(plan);
+  DrawEighteenthEdition(random, Profile::kLasting, plan);
   return plan;
 }
 
@@ -399,6 +407,7 @@ Plan Plan::Draw(uint64_t seed, Profile profile, int edition) {
   if (edition >= 16) DrawSixteenthEdition(env::Random(seed).Fork("plan 16"), profile, plan);
   // The others stand for releases before 0.5.0.
   if (edition >= 17 && env::Random(seed).Fork("plan 17").Chance(0.7)) MonitorHealth(plan);
+  if (edition >= 18) DrawEighteenthEdition(env::Random(seed).Fork("plan 18"), profile, plan);
   return plan;
 }
 

@@ -90,10 +90,11 @@ struct Plan {
   TxnPlan txn;
   double query_share = 0;
   bool has_lasting_fault = false;
+  bool has_detours = false;
 
   // Plans have editions: what a later one has added is drawn apart, so that a seed of an earlier
   // edition still has the plan that it had.
-  static constexpr int kEdition = 17;
+  static constexpr int kEdition = 18;
   static Plan Draw(uint64_t seed, Profile profile, int edition = kEdition);
   // In a few lines, for people.
   std::string Describe() const;

@@ -74,7 +74,7 @@ class GrpcTransportTest : public ::testing::Test {
         },
         &server_->registry());
     server_->server().AddStream({"flotilla.raft.v1.RaftTransport/Exchange", auth::kStores},
-                                receiver_->acceptor());
+                                receiver_->acceptor("east"));
     server_->Start();
     address_.Set(server_->address());
   }
@@ -422,6 +422,41 @@ TEST_F(GrpcTransportTest, StopAndForgetCloseStreams) {
   transport_->Stop();
   transport_->Send(Message(3, 2));
   EXPECT_EQ(received_.Get().size(), 2u);
+}
+
+TEST_F(GrpcTransportTest, CompressesOnlyWhatGoesToAnotherZone) {
+  StartReceiver(2);
+  const std::string payload(10'000, 'x');
+  size_t sent = 0;
+  for (const std::string zone : {"", "east", "west"}) {
+    StartTransport({.store_id = {}, .backoff = {}, .zone = zone});
+    const auto has_saved = [&] {
+      return registry_.ToText().find("compression_saved_bytes_total 0") == std::string::npos;
+    };
+    for (int i = 0; i < 100; ++i) {
+      transport_->Send(Message(1, 2, payload));
+      ASSERT_TRUE(WaitForReceived(++sent));
+    }
+    EXPECT_EQ(has_saved(), zone == "west") << zone;
+    EXPECT_EQ(received_.Get().back().message, Message(1, 2, payload).message);
+  }
+}
+
+TEST(CompressedBatchTest, NoDamageChangesItsContent) {
+  raft::v1::EnvelopeBatch batch;
+  AddToBatch(Message(1, 2, std::string(1000, 'x')), &batch);
+  raft::v1::CheckedBatch sealed;
+  SealBatch(batch, &sealed);
+  ASSERT_TRUE(TryCompress(sealed));
+  EXPECT_FALSE(TryCompress(sealed));
+  for (size_t bit = 0; bit < 8 * sealed.batch().size(); ++bit) {
+    raft::v1::CheckedBatch damaged = sealed;
+    char& byte = (*damaged.mutable_batch())[bit / 8];
+    byte = static_cast<char>(byte ^ (1 << bit % 8));
+    raft::v1::EnvelopeBatch opened;
+    EXPECT_TRUE(absl::IsDataLoss(OpenBatch(damaged, &opened)) ||
+                opened.SerializeAsString() == batch.SerializeAsString());
+  }
 }
 
 }  // namespace

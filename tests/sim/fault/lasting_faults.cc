@@ -83,6 +83,17 @@ void LoseZone(Cluster& cluster, const Victim& victim) {
                                                 : cluster.PdLeader()->host());
 }
 
+// The clients share a zone with one store and one member, and PD's leader with another store.
+void CutZonesApart(Cluster& cluster, const Victim&) {
+  const Victim leader{.host = cluster.PdLeader()->host(), .raft_id = {}, .kill = {}};
+  for (const std::string& far : {leader.host, cluster.stores().front()->host()}) {
+    cluster.fabric().CutFromClients(far);
+    for (const std::string& near :
+         {PeersOf(cluster, leader).front(), cluster.stores().back()->host()})
+      CutBothWays(cluster, far, near);
+  }
+}
+
 void SlowAllDisks(Cluster& cluster, const Victim&) {
   for (auto& node : cluster.stores()) node->scheduler().SlowStage("log-writer", milliseconds(300));
 }
@@ -104,6 +115,15 @@ constexpr LastingFault kLastingFaults[] = {
        CutBothWays(cluster, it.host, PeersOf(cluster, it).back());
      }},
     {"cut-from-pd", CutFromPd, Verdict::kOutlier},
+    {"cut-from-clients",
+     [](Cluster& cluster, const Victim& it) { cluster.fabric().CutFromClients(it.host); },
+     Verdict::kNoAlarm, Verdict::kNoAlarm},
+    {"cut-from-pd-leader",
+     [](Cluster& cluster, const Victim& it) {
+       CutBothWays(cluster, it.host, cluster.PdLeader()->host());
+     },
+     Verdict::kNamed},
+    {"zones-apart", CutZonesApart, Verdict::kSeveral, Verdict::kSeveral},
     {"log-hangs", HangLog, Verdict::kOutlier, Verdict::kOutlier},
     {"log-hangs-without-pd",
      [](Cluster& cluster, const Victim& it) {

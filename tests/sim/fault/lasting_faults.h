@@ -21,6 +21,8 @@ struct Victim {
 struct LastingFault {
   enum class Verdict {
     kAny,
+    // Links of other servers fail too, so the report may name those.
+    kSeveral,
     // PD's report names the victim.
     kNamed,
     // It is named, and leads nothing in the end.

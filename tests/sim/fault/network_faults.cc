@@ -47,6 +47,14 @@ bool CutOneWay(Cluster& cluster, env::Random& random) {
   return true;
 }
 
+bool CutClients(Cluster& cluster, env::Random& random) {
+  if (HealsInstead(cluster, random)) return true;
+  const std::string& server = AnyServer(cluster, random);
+  cluster.Note("cut the clients from " + server);
+  cluster.fabric().CutFromClients(server);
+  return true;
+}
+
 // Two halves of the stores, and one of them that sees both.
 bool Bridge(Cluster& cluster, env::Random& random) {
   if (HealsInstead(cluster, random)) return true;
@@ -139,6 +147,7 @@ void CutFromOtherStores(Cluster& cluster, const std::string& host) {
 void AddNetworkFaults(Faults& faults) {
   faults.push_back(std::make_unique<SimpleFault>("isolate", Isolate));
   faults.push_back(std::make_unique<SimpleFault>("cut-one-way", CutOneWay));
+  faults.push_back(std::make_unique<SimpleFault>("cut-clients", CutClients));
   faults.push_back(std::make_unique<SimpleFault>("bridge", Bridge));
   faults.push_back(std::make_unique<SimpleFault>("halves", Halves));
   faults.push_back(std::make_unique<SimpleFault>("swizzle", Swizzle));

@@ -54,7 +54,10 @@ void PdNode::Start(env::Random random) {
   dependencies.transport = place_.network->TransportOf(raft_id());
   dependencies.metrics = &process.metrics;
   dependencies.fail_stop = &process;
-  auto replica = pd::Replica::Open(options_.replica, std::move(dependencies), members_);
+  pd::ReplicaOptions options = options_.replica;
+  // The priority is for the first member only.
+  if (host() != members_.all().front().address) options.host.leader_priority = 0;
+  auto replica = pd::Replica::Open(options, std::move(dependencies), members_);
   CHECK_OK(replica.status());
   running_->replica = *std::move(replica);
   pd::PdService::Parts parts;

@@ -138,6 +138,14 @@ bool Fabric::IsCut(const std::string& from, const std::string& to) const {
   return cut_.contains({from, to}) || isolated_.contains(from) || isolated_.contains(to);
 }
 
+void Fabric::CutFromClients(const std::string& server) {
+  for (const auto& [name, host] : hosts_) {
+    if (host.loop == nullptr || host.server != nullptr) continue;
+    Cut(name, server);
+    Cut(server, name);
+  }
+}
+
 void Fabric::HealLinks() {
   cut_.clear();
   isolated_.clear();

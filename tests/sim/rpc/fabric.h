@@ -101,6 +101,8 @@ class Fabric final : public env::Stage {
   // What the one sends to the other is held from now on.
   void Cut(const std::string& from, const std::string& to) { cut_.insert({from, to}); }
   void Isolate(const std::string& host) { isolated_.insert(host); }
+  // Cuts it both ways from all hosts that do not serve now.
+  void CutFromClients(const std::string& server);
   void HealLinks();
   // The one hears the other again.
   void Heal(const std::string& from, const std::string& to);

@@ -1,0 +1,114 @@
+// Which way a client's calls take: around a cut link, and to its own zone.
+#include "common/rpc/detours.h"
+
+#include <gmock/gmock.h>
+
+#include "flotilla/client/internal/undetermined.h"
+#include "tests/sim/timed_client.h"
+
+namespace flotilla::sim {
+namespace {
+
+using std::chrono::seconds;
+using ::testing::StartsWith;
+
+class DetoursTest : public TimedClientTest {
+ protected:
+  pdclient::PdClient& pd() { return cluster_.clients().front()->pd(); }
+  std::string ProxyOf(const std::string& server) { return pd().detours()->ProxyOf(server); }
+  void CutOffLeader() {
+    ASSERT_TRUE(Put("value").ok());
+    cluster_.fabric().CutFromClients(Leader().host());
+    EXPECT_EQ(Get(), "value");
+  }
+};
+
+TEST_F(DetoursTest, AStoreIsReachedThroughAnotherUntilItsLinkHeals) {
+  CutOffLeader();
+  EXPECT_LE(took_ms_, 2500);
+  EXPECT_THAT(ProxyOf(Leader().host()), StartsWith("store"));
+  cluster_.HealLinks();
+  // No write is lost while the way changes.
+  for (const env::Instant end = cluster_.world().now() + seconds(7); cluster_.world().now() < end;)
+    ASSERT_TRUE(Put("later").ok());
+  EXPECT_EQ(ProxyOf(Leader().host()), "");
+}
+
+TEST_F(DetoursTest, AWriteWhoseAnswerIsLostBehindTheProxyIsUndetermined) {
+  CutOffLeader();
+  const std::string leader = Leader().host();
+  const std::string proxy = ProxyOf(leader);
+  cluster_.fabric().Cut(leader, proxy);
+  const absl::Status status = Time([&](auto done) {
+    raw().PutAsync("k", "written", {}, done);
+    cluster_.world().RunFor(std::chrono::milliseconds(300));
+    cluster_.fabric().Reset(leader, proxy);
+  });
+  EXPECT_TRUE(client::internal::IsUndetermined(status)) << status;
+  EXPECT_EQ(Get(), "written");
+}
+
+TEST_F(DetoursTest, AFollowerOfPdIsTheProxyOnlyWhileNoStoreCanBe) {
+  for (auto& node : cluster_.stores()) cluster_.fabric().CutFromClients(node->host());
+  EXPECT_TRUE(Put("value").ok());
+  EXPECT_THAT(ProxyOf(Leader().host()), StartsWith("pd"));
+  EXPECT_NE(ProxyOf(Leader().host()), cluster_.PdLeader()->host());
+  cluster_.HealLinks();
+  cluster_.fabric().CutFromClients(Leader().host());
+  cluster_.world().RunFor(seconds(15));
+  EXPECT_THAT(ProxyOf(Leader().host()), StartsWith("store"));
+}
+
+TEST_F(DetoursTest, TimestampsGoThroughAnotherMember) {
+  const auto ask = [&](auto done) {
+    pd().GetTimestamps(1, [done](auto got) { done(got.status()); });
+  };
+  ASSERT_TRUE(Time(ask).ok());
+  cluster_.fabric().CutFromClients(cluster_.PdLeader()->host());
+  EXPECT_TRUE(Time(ask).ok());
+  EXPECT_LE(took_ms_, 2000);
+}
+
+class ZonesTest : public TimedClientTest {
+ protected:
+  static Plan WithPreferredMember(Plan plan) {
+    plan.pd.replica.host.leader_priority = 1;
+    return plan;
+  }
+  ZonesTest() : TimedClientTest(WithPreferredMember(PlanIn("store3"))) {}
+};
+
+TEST_F(ZonesTest, TheNearReplicaAnswersWithTheLatestValueOrIsLeftOut) {
+  ASSERT_NE(Leader().host(), "store3");
+  std::string answerer;
+  cluster_.fabric().SetStreamTap([&](const Endpoint& from, const Endpoint& to, const auto&) {
+    if (to.host == "client1") answerer = from.host;
+  });
+  for (const char* value : {"first", "second"}) {
+    ASSERT_TRUE(Put(value).ok());
+    EXPECT_EQ(Get(), value);
+    EXPECT_EQ(answerer, "store3");
+  }
+  cluster_.Cut(Leader().host(), "store3");
+  ASSERT_TRUE(Put("third").ok());
+  for (const int64_t limit_ms : {1100, 100}) {
+    EXPECT_EQ(Get(), "third");
+    EXPECT_LE(took_ms_, limit_ms);
+  }
+  cluster_.fabric().SetStreamTap(nullptr);
+}
+
+TEST_F(ZonesTest, PdsLeaderReturnsToThePreferredMemberAfterAProbation) {
+  PdNode* const preferred = cluster_.pd().front().get();
+  EXPECT_EQ(cluster_.PdLeader(), preferred);
+  cluster_.Isolate(preferred->host());
+  cluster_.world().RunFor(seconds(5));
+  cluster_.HealLinks();
+  cluster_.world().RunFor(seconds(10));
+  EXPECT_NE(cluster_.PdLeader(), preferred);
+  cluster_.world().RunFor(seconds(30));
+  EXPECT_EQ(cluster_.PdLeader(), preferred);
+}
+
+}  // namespace
+}  // namespace flotilla::sim
