@@ -17,6 +17,7 @@
 #include "client/sdk/txn/await.h"
 #include "common/base/status_macros.h"
 #include "common/pdclient/waiter.h"
+#include "common/rpc/detours.h"
 #include "flotilla/client/internal/undetermined.h"
 #include "flotilla/recovery.pb.h"
 
@@ -233,8 +234,10 @@ absl::StatusOr<pdpb::GetMembersResponse> Admin::Members() {
 }
 
 absl::StatusOr<std::vector<metapb::Store>> Admin::Stores() {
-  return WaitForPd<std::vector<metapb::Store>>(pd_, &PdClient::GetAllStores,
-                                               /*exclude_tombstones=*/true);
+  auto stores = WaitForPd<std::vector<metapb::Store>>(pd_, &PdClient::GetAllStores,
+                                                      /*exclude_tombstones=*/true);
+  if (const auto detours = pd_->detours(); detours && stores.ok()) detours->SetStores(*stores);
+  return stores;
 }
 
 absl::StatusOr<std::vector<metapb::Store>> Admin::AllStores() {

@@ -204,7 +204,8 @@ class GrpcStoreConnector::Connection final : public StoreConnection,
   }
 
   absl::Status Silent() const {
-    return rpc::MarkNotExecuted(absl::UnavailableError(address_ + " does not answer"));
+    const std::string hint = parts_.detours == nullptr ? "" : parts_.detours->Explain(address_);
+    return rpc::MarkNotExecuted(absl::UnavailableError(address_ + " does not answer" + hint));
   }
 
   bool uses_batch() const { return parts_.transport == Transport::kBatch; }

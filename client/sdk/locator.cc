@@ -240,11 +240,7 @@ void Locator::LoadStore(StoreId id, ConnectionCallback callback, WaitEnded ended
 }
 
 void Locator::OnStoresLoaded(const absl::StatusOr<std::vector<metapb::Store>>& stores) {
-  if (const auto detours = pd_->detours(); detours != nullptr && stores.ok()) {
-    std::vector<std::string> addresses;
-    for (const metapb::Store& store : *stores) addresses.push_back(store.address());
-    detours->SetStores(std::move(addresses));
-  }
+  if (const auto detours = pd_->detours(); detours && stores.ok()) detours->SetStores(*stores);
   std::vector<StoreWaiter> waiting;
   std::vector<absl::StatusOr<std::shared_ptr<StoreConnection>>> answers;
   {

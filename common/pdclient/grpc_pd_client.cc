@@ -157,6 +157,7 @@ class GrpcPdClient::PendingCall final : public std::enable_shared_from_this<Pend
                       absl::IsCancelled(status) || SaysNotLeader(status);
     if (lost) {
       shared_->finder->Invalidate(leader);
+      if (shared_->detours != nullptr) hint_ = shared_->detours->Explain(leader->address());
       Retry(status);
       return;
     }
@@ -173,8 +174,8 @@ class GrpcPdClient::PendingCall final : public std::enable_shared_from_this<Pend
       std::move(done_)(
           absl::Status(absl::IsDeadlineExceeded(status) ? absl::StatusCode::kDeadlineExceeded
                                                         : absl::StatusCode::kUnavailable,
-                       ToAbsl(fmt::format("{} failed after {} attempts: {}", method_,
-                                          backoff_.attempts(), FromAbsl(status.message())))),
+                       ToAbsl(fmt::format("{} failed after {} attempts: {}{}", method_,
+                                          backoff_.attempts(), FromAbsl(status.message()), hint_))),
           nullptr);
       return;
     }
@@ -188,6 +189,7 @@ class GrpcPdClient::PendingCall final : public std::enable_shared_from_this<Pend
   Done done_;
   const env::Instant deadline_;
   rpc::Backoff backoff_;
+  std::string hint_;
 };
 
 GrpcPdClient::GrpcPdClient(GrpcPdClientOptions options, rpc::EventLoop* loop,

@@ -19,6 +19,8 @@ constexpr env::Duration kLongestRacePause = std::chrono::seconds(4);
 // A server that begins to refuse has usually stopped. The races of thousands of clients would only
 // delay the elections.
 constexpr env::Duration kRefusalPatience = std::chrono::seconds(2);
+// If no way works, the last one that did is the most likely to return, as a tunnel does.
+constexpr env::Duration kBrokenDetourPatience = std::chrono::minutes(1);
 constexpr size_t kStoresInRace = 3;
 
 bool IsAnswer(const absl::Status& status) {
@@ -60,9 +62,10 @@ void Detours::SetMembers(std::vector<std::string> addresses) {
   members_ = std::move(addresses);
 }
 
-void Detours::SetStores(std::vector<std::string> addresses) {
+void Detours::SetStores(const std::vector<metapb::Store>& stores) {
   MutexLock lock(mutex_);
-  stores_ = std::move(addresses);
+  stores_.clear();
+  for (const metapb::Store& store : stores) stores_.push_back(store.address());
 }
 
 std::shared_ptr<Channel> Detours::Get(ChannelPool* pool, const std::string& address, int number) {
@@ -87,9 +90,17 @@ std::map<std::string, std::string> Detours::All() const {
   std::map<std::string, std::string> all;
   MutexLock lock(mutex_);
   for (const auto& [address, way] : ways_) {
-    if (!way.proxy.empty()) all[address] = way.proxy;
+    if (!way.proxy.empty() && way.worked_at == way.raced_at) all[address] = way.proxy;
   }
   return all;
+}
+
+std::string Detours::Explain(const std::string& address) const {
+  MutexLock lock(mutex_);
+  const auto way = ways_.find(address);
+  if (way == ways_.end() || way->second.refusal.empty()) return "";
+  return fmt::format("; {} is not reachable directly, nor through {}", address,
+                     way->second.refusal);
 }
 
 void Detours::OnReached(const std::string& address) {
@@ -171,19 +182,27 @@ void Detours::Check(const std::shared_ptr<Race>& race, size_t rank) {
       : race->is_first_contact ? pool_->Get(race->address)
                                : pool_->NewChannel(race->address);
   const auto self = shared_from_this();
-  const auto on_answer = [self, race, rank](const auto& answer) {
+  // Behind a tunnel each server needs a detour, and an operation is waiting for it.
+  const bool hurries = race->is_first_contact && version() > 0;
+  const auto on_answer = [self, race, rank, hurries](const auto& answer) {
     const bool works = rank == 0 ? IsAnswer(answer.status()) : answer.ok();
     race->states[rank] = works ? State::kWorks : State::kFailed;
     // A distant server may need longer for a new connection than a proxy for its answer.
     if (works && rank == 0) return self->Settle(*race, "");
+    if (WasNotExecuted(answer.status()) && !race->is_settled) {
+      MutexLock lock(self->mutex_);
+      self->ways_[race->address].refusal =
+          race->proxies[rank] + ": " + std::string(answer.status().message());
+    }
     self->Judge(race);
     if (!works) return self->Check(race, rank + 1);
-    self->loop_->RunAfter(kRaceGrace, [self, race] {
+    self->loop_->RunAfter(hurries ? kRaceGrace / 2 : kRaceGrace, [self, race] {
       race->is_grace_over = true;
       self->Judge(race);
     });
   };
-  loop_->RunAfter(kRaceStagger, [self, race, rank] { self->Check(race, rank + 1); });
+  loop_->RunAfter(hurries ? env::Duration() : kRaceStagger,
+                  [self, race, rank] { self->Check(race, rank + 1); });
   CallUnary<grpc::health::v1::HealthCheckResponse>(loop_, channel, "grpc.health.v1.Health/Check",
                                                    grpc::health::v1::HealthCheckRequest(),
                                                    {.timeout = kRaceTimeout}, on_answer);
@@ -198,7 +217,7 @@ void Detours::Judge(const std::shared_ptr<Race>& race) {
   Settle(*race, "");
 }
 
-void Detours::Settle(Race& race, const std::string& proxy) {
+void Detours::Settle(Race& race, std::string proxy) {
   race.is_settled = true;
   if (loop_->stopping()) return;
   MutexLock lock(mutex_);
@@ -207,6 +226,12 @@ void Detours::Settle(Race& race, const std::string& proxy) {
   way.is_tried = true;
   way.is_racing &= race.number != way.races;
   way.raced_at = loop_->clock().Now();
+  if (way.was_reached || !proxy.empty()) {
+    way.worked_at = way.raced_at;
+    way.refusal.clear();
+  } else if (way.raced_at - way.worked_at < kBrokenDetourPatience) {
+    proxy = way.proxy;
+  }
   way.pause = way.was_reached ? kFirstRacePause
                               : std::clamp(2 * way.pause, kFirstRacePause, kLongestRacePause);
   if (way.proxy != proxy) {

@@ -19,6 +19,7 @@
 #include "common/metrics/registry.h"
 #include "common/rpc/channel.h"
 #include "common/rpc/event_loop.h"
+#include "tikv/metapb.pb.h"
 
 namespace flotilla::rpc {
 
@@ -29,7 +30,7 @@ class Detours final : public std::enable_shared_from_this<Detours> {
 
   // The possible proxies. Members are tried in this order.
   void SetMembers(std::vector<std::string> addresses);
-  void SetStores(std::vector<std::string> addresses);
+  void SetStores(const std::vector<metapb::Store>& stores);
 
   // Like ChannelPool::Get, by the present way.
   std::shared_ptr<Channel> Get(ChannelPool* pool, const std::string& address, int number = 0);
@@ -37,6 +38,8 @@ class Detours final : public std::enable_shared_from_this<Detours> {
   std::string ProxyOf(const std::string& address) const;
   // The proxies by the addresses of their targets.
   std::map<std::string, std::string> All() const;
+  // For the end of an error message: why the last race has found no way. It may be empty.
+  std::string Explain(const std::string& address) const;
   // It is 0 until the first detour, and grows with each change of a way.
   uint64_t version() const { return version_.load(std::memory_order_relaxed); }
 
@@ -59,6 +62,9 @@ class Detours final : public std::enable_shared_from_this<Detours> {
     uint64_t races = 0;
     env::Instant raced_at = env::Instant::min();
     env::Duration pause{};
+    env::Instant worked_at;
+    // A proxy's reason, if no way has worked in the last race.
+    std::string refusal;
     env::Instant refused_since;
     env::Instant refused_at = env::Instant::min();
     // Each is run on the loop thread, and is null afterwards.
@@ -72,7 +78,7 @@ class Detours final : public std::enable_shared_from_this<Detours> {
   // The rest is for the loop thread.
   void Check(const std::shared_ptr<Race>& race, size_t rank);
   void Judge(const std::shared_ptr<Race>& race);
-  void Settle(Race& race, const std::string& proxy);
+  void Settle(Race& race, std::string proxy);
 
   EventLoop* const loop_;
   ChannelPool* const pool_;

@@ -69,6 +69,20 @@ TEST_F(DetoursTest, TimestampsGoThroughAnotherMember) {
   EXPECT_LE(took_ms_, 2000);
 }
 
+TEST_F(DetoursTest, ATunnelServesShortTimeoutsAndSurvivesAnInterruption) {
+  const std::string entrance = cluster_.pd()[cluster_.PdLeader() == cluster_.pd()[0].get()]->host();
+  for (auto& node : cluster_.stores()) cluster_.fabric().CutFromClients(node->host());
+  for (auto& node : cluster_.pd()) {
+    if (node->host() != entrance) cluster_.fabric().CutFromClients(node->host());
+  }
+  ASSERT_TRUE(
+      Time([&](auto done) { pd().AllocIds(1, [done](auto id) { done(id.status()); }); }).ok());
+  EXPECT_TRUE(Put("value", std::chrono::milliseconds(600)).ok());
+  cluster_.fabric().Cut("client1", entrance);
+  cluster_.world().RunFor(seconds(10));
+  EXPECT_EQ(ProxyOf(Leader().host()), entrance);
+}
+
 class ZonesTest : public TimedClientTest {
  protected:
   static Plan WithPreferredMember(Plan plan) {
