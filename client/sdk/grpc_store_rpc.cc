@@ -32,6 +32,7 @@ constexpr size_t kContextBytes = 1 << 10;
 // Stores of release 0.1.0 accept no larger messages.
 constexpr uint64_t kOldLimit = (64 << 20) - kContextBytes;
 constexpr env::Duration kOpenTimeout = std::chrono::seconds(5);
+constexpr env::Duration kSecondProbeDelay = std::chrono::milliseconds(100);
 
 // What becomes of a write of `bytes` at a store that answered with its limits.
 absl::Status CheckSize(size_t bytes, const absl::Status& answer, uint64_t limit) {
@@ -74,6 +75,10 @@ bool MayAbandon(const BatchRequest& command, const kvrpcpb::Context& context) {
   return !is_raw_write && !command.has_deleterange() && !context.is_retry_request();
 }
 
+void EndOnce(rpc::Done& done, const absl::Status& status) {
+  if (done) std::exchange(done, nullptr)(status);
+}
+
 }  // namespace
 
 class GrpcStoreConnector::Connection final : public StoreConnection,
@@ -85,8 +90,7 @@ class GrpcStoreConnector::Connection final : public StoreConnection,
   // Once, before any call.
   void StartWatch() {
     const auto probe = [weak = weak_from_this()](rpc::Done done) {
-      if (const auto self = weak.lock())
-        self->CheckHealth(StoreWatch::kProbeTimeout, std::move(done));
+      if (const auto self = weak.lock()) self->Probe(std::move(done));
     };
     const auto on_silent = [weak = weak_from_this()] {
       if (const auto self = weak.lock()) self->OnSilent();
@@ -111,7 +115,7 @@ class GrpcStoreConnector::Connection final : public StoreConnection,
   void Open() override {
     const Line line = LineOf(nullptr);
     if (line.channel == nullptr) return;
-    if (!uses_batch()) return CheckHealth(kOpenTimeout, [](const absl::Status&) {});
+    if (!uses_batch()) return CheckHealth(line.channel, kOpenTimeout, [](const absl::Status&) {});
     BatchRequest command;
     command.mutable_empty();
     line.stream->Send(command, kOpenTimeout, [](const auto&) {});
@@ -137,6 +141,7 @@ class GrpcStoreConnector::Connection final : public StoreConnection,
     std::shared_ptr<rpc::Channel> channel;
     // Null with unary transport.
     std::shared_ptr<rpc::BatchClient> stream;
+    bool has_detour = false;
   };
 
   void Send(UntypedStoreMethod method, const Message& request, Message* response,
@@ -186,12 +191,29 @@ class GrpcStoreConnector::Connection final : public StoreConnection,
                                      : parts_.detours->Get(parts_.pool, address_, number);
   }
 
-  void CheckHealth(env::Duration timeout, rpc::Done done) {
+  // A probe may wait behind a large message on a narrow link, so a new connection gets one too.
+  void Probe(rpc::Done done) {
     const Line line = LineOf(nullptr);
     if (line.channel == nullptr) return std::move(done)(ShutDown());
+    const auto open = std::make_shared<rpc::Done>(std::move(done));
+    const auto end = [open](const absl::Status& status) { EndOnce(*open, status); };
+    CheckHealth(line.channel, StoreWatch::kProbeTimeout, end);
+    if (line.has_detour) return;
+    parts_.loop->RunAfter(kSecondProbeDelay, [weak = weak_from_this(), open] {
+      const auto self = weak.lock();
+      if (self == nullptr || !*open || self->parts_.loop->stopping()) return;
+      self->CheckHealth(self->parts_.pool->NewChannel(self->address_), StoreWatch::kProbeTimeout,
+                        [open](const absl::Status& status) {
+                          if (status.ok()) EndOnce(*open, status);
+                        });
+    });
+  }
+
+  void CheckHealth(const std::shared_ptr<rpc::Channel>& channel, env::Duration timeout,
+                   rpc::Done done) const {
     rpc::CallUnary<grpc::health::v1::HealthCheckResponse>(
-        line.loop, line.channel, "grpc.health.v1.Health/Check",
-        grpc::health::v1::HealthCheckRequest(), {.timeout = timeout},
+        parts_.loop, channel, "grpc.health.v1.Health/Check", grpc::health::v1::HealthCheckRequest(),
+        {.timeout = timeout},
         [done = std::move(done)](const auto& answer) mutable { std::move(done)(answer.status()); });
   }
 
@@ -225,6 +247,7 @@ class GrpcStoreConnector::Connection final : public StoreConnection,
     line.loop = thread == nullptr ? parts_.loop : thread->loop;
     // The positive numbers are those of waits.
     line.channel = ChannelOf(-static_cast<int>(number));
+    line.has_detour = !line.channel->proxy().empty();
     if (uses_batch()) {
       line.stream = std::make_shared<rpc::BatchClient>(
           line.loop, line.channel, parts_.batch,
@@ -254,13 +277,14 @@ class GrpcStoreConnector::Connection final : public StoreConnection,
   void CallOnStream(const Request& request, Response* response, env::Instant deadline,
                     rpc::Done done) {
     RpcThreads::Turn turn = TakeTurn();
-    const std::shared_ptr<rpc::BatchClient> stream = LineOf(turn.get()).stream;
-    if (stream == nullptr) return std::move(done)(ShutDown());
+    const Line line = LineOf(turn.get());
+    if (line.stream == nullptr) return std::move(done)(ShutDown());
     if (!watch_->BeginCall()) return std::move(done)(Silent());
     BatchRequest command;
     *(command.*kRequestArm)() = request;
-    const bool may_abandon = MayAbandon(command, request.context());
-    stream->Send(
+    // A tunnel may be one narrow connection, and the proxy watches the store by itself.
+    const bool may_abandon = !line.has_detour && MayAbandon(command, request.context());
+    line.stream->Send(
         std::move(command), TimeUntil(deadline),
         [response, watch = watch_, turn = std::move(turn),
          done = std::move(done)](absl::StatusOr<BatchResponse> answer) mutable {
