@@ -59,6 +59,7 @@ pdclient::GrpcPdClientOptions PdOptions(const ClientOptions& options, metrics::R
   pdclient::GrpcPdClientOptions pd;
   pd.endpoints = options.pd_addresses;
   pd.call_timeout = options.connect_timeout;
+  pd.attempt_timeout = std::min(pd.attempt_timeout, pd.call_timeout);
   // There may be thousands of clients.
   pd.member_refresh = std::chrono::seconds(30);
   pd.metrics = metrics;
@@ -246,6 +247,8 @@ absl::Status ClusterConnection::AskPd() {
 }
 
 absl::Status ClusterConnection::Explain(const absl::Status& failure) const {
+  // Silent members would not answer this either, and the time is over.
+  if (absl::IsDeadlineExceeded(failure)) return failure;
   const rpc::Protocol mine = identity_ == nullptr ? rpc::Protocol::kPlaintext : rpc::Protocol::kTls;
   for (const std::string& address : options_.pd_addresses) {
     const rpc::Protocol theirs = rpc::ProbeProtocol(address, kProbeTimeout);
