@@ -79,6 +79,27 @@ void EndOnce(rpc::Done& done, const absl::Status& status) {
   if (done) std::exchange(done, nullptr)(status);
 }
 
+// Whether it is the first attempt at a piece of a query or a backup, which any replica can read.
+bool IsPieceForAnyReplica(UntypedStoreMethod method, const StoreConnection::Message& request) {
+  if (!method.name.starts_with("flotilla.")) return false;
+  const auto* const field = request.GetDescriptor()->FindFieldByName("context");
+  if (field == nullptr || field->message_type() != kvrpcpb::Context::descriptor()) return false;
+  const auto& context =
+      static_cast<const kvrpcpb::Context&>(request.GetReflection()->GetMessage(request, field));
+  return context.replica_read() && !context.is_retry_request();
+}
+
+// `call` belongs to the thread of `loop`.
+void AbandonWhenSilent(rpc::EventLoop* loop, const std::shared_ptr<StoreWatch>& watch,
+                       const std::weak_ptr<rpc::EventLoop::UnaryDone>& call) {
+  loop->RunAfter(std::chrono::milliseconds(250), [loop, watch, call] {
+    const auto done = call.lock();
+    if (done == nullptr || loop->stopping() || !*done) return;
+    if (!watch->is_silent()) return AbandonWhenSilent(loop, watch, call);
+    std::exchange(*done, nullptr)(absl::DeadlineExceededError("the store is silent"), nullptr);
+  });
+}
+
 }  // namespace
 
 class GrpcStoreConnector::Connection final : public StoreConnection,
@@ -321,15 +342,22 @@ class GrpcStoreConnector::Connection final : public StoreConnection,
     // A wait is silent by design, so it causes probes only when it has failed.
     if (is_wait ? watch_->is_silent() : !watch_->BeginCall()) return std::move(done)(Silent());
     const std::shared_ptr<const int> lane = is_wait ? TakeLaneForWait() : nullptr;
-    auto on_answer = [response, lane, is_wait, watch = watch_, turn = std::move(turn),
-                      done = std::move(done)](const absl::Status& status,
-                                              const std::unique_ptr<Message>& answer) mutable {
-      turn.reset();
-      if (!is_wait || (!status.ok() && watch->BeginCall())) watch->EndCall(status);
-      if (!status.ok()) return std::move(done)(FromUnary(status));
-      response->GetReflection()->Swap(response, answer.get());
-      std::move(done)(absl::OkStatus());
-    };
+    rpc::EventLoop::UnaryDone on_answer =
+        [response, lane, is_wait, watch = watch_, turn = std::move(turn), done = std::move(done)](
+            const absl::Status& status, const std::unique_ptr<Message>& answer) mutable {
+          turn.reset();
+          if (!is_wait || (!status.ok() && watch->BeginCall())) watch->EndCall(status);
+          if (!status.ok()) return std::move(done)(FromUnary(status));
+          response->GetReflection()->Swap(response, answer.get());
+          std::move(done)(absl::OkStatus());
+        };
+    if (!line.has_detour && IsPieceForAnyReplica(method, request)) {
+      const auto call = std::make_shared<rpc::EventLoop::UnaryDone>(std::move(on_answer));
+      AbandonWhenSilent(line.loop, watch_, call);
+      on_answer = [call](const absl::Status& status, std::unique_ptr<Message> answer) {
+        if (*call) std::exchange(*call, nullptr)(status, std::move(answer));
+      };
+    }
     line.loop->CallUnary(is_wait ? ChannelOf(*lane) : line.channel, method.name, request,
                          std::unique_ptr<Message>(response->New()),
                          {.timeout = TimeUntil(deadline)}, std::move(on_answer));

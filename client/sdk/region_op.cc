@@ -59,8 +59,11 @@ void RegionOp::OnLocated(absl::StatusOr<RegionRef> region) {
   }
   if (region_ != *region) failed_peers_ = 0;
   region_ = *std::move(region);
-  target_ = ChooseTarget(*region_);
-  if (auto store = core_->locator().FindStore(target_.store_id))
+  // The zones of the stores come with their addresses.
+  const bool lacks_zones = !core_->options().zone.empty() &&
+                           !core_->locator().CanReviveStore(region_->target().store_id);
+  target_ = lacks_zones ? region_->target() : ChooseTarget(*region_);
+  if (auto store = lacks_zones ? nullptr : core_->locator().FindStore(target_.store_id))
     return OnConnected(std::move(store));
   using Connected = absl::StatusOr<std::shared_ptr<StoreConnection>>;
   Locator& locator = core_->locator();
@@ -70,7 +73,9 @@ void RegionOp::OnLocated(absl::StatusOr<RegionRef> region) {
         locator.LoadStore(target_.store_id, std::move(done), ended);
       },
       [this] { return LastKnown(core_->locator().ReviveStore(target_.store_id)); },
-      [this](Connected store) { OnConnected(std::move(store)); });
+      [this, lacks_zones](Connected store) {
+        lacks_zones&& store.ok() ? OnLocated(region_) : OnConnected(std::move(store));
+      });
 }
 
 void RegionOp::OnConnected(absl::StatusOr<std::shared_ptr<StoreConnection>> store) {
@@ -84,7 +89,6 @@ void RegionOp::OnConnected(absl::StatusOr<std::shared_ptr<StoreConnection>> stor
   Attempt(*store_);
 }
 
-// It runs after the target's address was looked up, because the zones come with the addresses.
 void RegionOp::MaybeTurnToZone() {
   if (nearby_ != Nearby::kUntried || !MayReadNearby()) return;
   Locator& locator = core_->locator();
@@ -95,7 +99,7 @@ void RegionOp::MaybeTurnToZone() {
   };
   const std::vector<PeerRoute>& peers = region_->route().peers;
   const auto near = std::ranges::find_if(peers, is_near);
-  if (near == peers.end() || is_near(target_)) return;
+  if (near == peers.end() || (is_near(target_) && target_ == region_->target())) return;
   nearby_ = Nearby::kAsked;
   target_ = *near;
   store_ = locator.ReviveStore(target_.store_id);

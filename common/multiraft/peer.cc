@@ -211,6 +211,9 @@ void Peer::AddRead(ReadRequest read) {
     std::move(read.callback)(absl::DeadlineExceededError("read came after its deadline"));
     return;
   }
+  // A follower that has stalled would keep the read until its deadline.
+  if (env_->health.handicap != nullptr && node_->role() != raft::Role::kLeader && IsUnfit())
+    return std::move(read.callback)(delegate_->NotLeader(node_->leader()));
   Wake();
   hibernation_->OnRead();
   if (lease_.ValidAt(env_->round.now)) {

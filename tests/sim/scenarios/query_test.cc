@@ -186,5 +186,34 @@ TEST_F(QueriesOffTest, TheErrorNamesTheOption) {
   EXPECT_EQ(KeysRead(), 0);
 }
 
+class NearQueryTest : public QueryTest {
+ protected:
+  void Adjust(Plan& plan) override {
+    plan.client.library.zone = "store2";
+    plan.client.library.request_timeout = std::chrono::seconds(5);
+    plan.store.core.host.monitors_health = true;
+  }
+  void ExpectResultWithin(env::Duration limit) {
+    const env::Instant began = cluster_->world().now();
+    Start(50);
+    EXPECT_EQ(Finish(), kTotals);
+    EXPECT_LT(cluster_->world().now() - began, limit);
+  }
+};
+
+TEST_F(NearQueryTest, TheNearReplicaReadsAllUntilItIsSilent) {
+  ExpectResultWithin(std::chrono::seconds(1));
+  EXPECT_EQ(KeysReadBy(node(1)), kKeys);
+  node(1).scheduler().Pause();
+  ExpectResultWithin(std::chrono::seconds(2));
+}
+
+TEST_F(NearQueryTest, AReplicaWhoseLogHangsRefusesAtOnce) {
+  node(1).scheduler().HoldStage("log-writer", true);
+  raw().PutAsync(NameOf(0), "0", {}, [](const absl::Status&) {});
+  RunFor(std::chrono::seconds(7));
+  ExpectResultWithin(std::chrono::seconds(1));
+}
+
 }  // namespace
 }  // namespace flotilla::sim
