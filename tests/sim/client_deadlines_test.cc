@@ -72,5 +72,26 @@ TEST_F(ClientDeadlinesTest, TimestampsFollowTheSuccessorOfAFrozenLeader) {
   EXPECT_LE(took_ms_, 2500);
 }
 
+using ResignationTest = TimedClientTest;
+
+TEST_F(ResignationTest, TheLeaseEndsBeforeTheSuccessorLeads) {
+  ASSERT_TRUE(Put("value").ok());
+  StoreNode& old = Leader();
+  const store::RegionViewPtr view = cluster_.Led().front();
+  // The old leader never learns of the election.
+  cluster_.network().SetFilter(
+      [id = old.id(), term = Term(view->peer->term.load())](const net::Envelope& envelope) {
+        return envelope.to_store != id || envelope.message.term <= term;
+      });
+  old.scheduler().HoldStage("log-writer", true);
+  raw().PutAsync("k", "stuck", {}, [](const absl::Status&) {});
+  const auto has_successor = [&] {
+    return std::ranges::any_of(cluster_.Led(),
+                               [&](const auto& led) { return led->self.id() != view->self.id(); });
+  };
+  ASSERT_TRUE(cluster_.world().RunUntil(has_successor, seconds(3)));
+  EXPECT_FALSE(view->peer->lease.ValidAt(old.scheduler().Now()));
+}
+
 }  // namespace
 }  // namespace flotilla::sim

@@ -93,7 +93,8 @@ class ZonesTest : public TimedClientTest {
 };
 
 TEST_F(ZonesTest, TheNearReplicaAnswersWithTheLatestValueOrIsLeftOut) {
-  ASSERT_NE(Leader().host(), "store3");
+  const std::string near = cluster_.stores()[2]->host();
+  ASSERT_NE(Leader().host(), near);
   std::string answerer;
   cluster_.fabric().SetStreamTap([&](const Endpoint& from, const Endpoint& to, const auto&) {
     if (to.host == "client1") answerer = from.host;
@@ -101,9 +102,9 @@ TEST_F(ZonesTest, TheNearReplicaAnswersWithTheLatestValueOrIsLeftOut) {
   for (const char* value : {"first", "second"}) {
     ASSERT_TRUE(Put(value).ok());
     EXPECT_EQ(Get(), value);
-    EXPECT_EQ(answerer, "store3");
+    EXPECT_EQ(answerer, near);
   }
-  cluster_.Cut(Leader().host(), "store3");
+  cluster_.Cut(Leader().host(), near);
   ASSERT_TRUE(Put("third").ok());
   for (const int64_t limit_ms : {1100, 100}) {
     EXPECT_EQ(Get(), "third");

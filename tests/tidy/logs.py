@@ -20,6 +20,7 @@ OWN_FORMS = {
     "common/encryption/master_key.cc": "a hash",
     "common/jwt/jwt.cc": "claims",
     "common/rpc/caller_check.cc": "names of certificates",
+    "common/rpc/forwarder.cc": "addresses of servers",
     "pd/api/audit.cc": "the changes of an audit entry, which a redacted log leaves out",
     "pd/api/auth_api.cc": "names of users",
     "pd/api/barrier_change.cc": "names of barriers",

@@ -132,7 +132,7 @@ absl::Status StoreNode::Open(Running& running, env::Random random) {
   // Each store is a zone of its own.
   metapb::StoreLabel& zone = *self.add_labels();
   zone.set_key("zone");
-  zone.set_value(host_);
+  zone.set_value(host_.substr(0, host_.find(':')));
   self.set_version("8.5.0");
   self.set_git_hash(release_);
   self.set_start_timestamp(process.scheduler.WallMillis() / 1000);

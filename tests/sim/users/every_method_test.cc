@@ -164,7 +164,7 @@ TEST_F(EveryMethodTest, AStoreChecksEachKeyOfEachCall) {
   }
   for (const auto& [method, acceptor] : server.stream_methods()) {
     EXPECT_EQ(server.CheckCall(server.Identify("user-owner"), method).ok(),
-              method == "tikvpb.Tikv/BatchCommands")
+              method == "tikvpb.Tikv/BatchCommands" || method == rpc::kForwardStream)
         << method;
   }
   EXPECT_GT(refused_, 150);
