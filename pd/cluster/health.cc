@@ -84,7 +84,8 @@ std::optional<Ailment> AilmentOfLink(const liveness::v1::Link& there,
   if (delay_ms < kSlowLinkMs || delay_ms / kOutlierFactor < usual_delay_ms) return std::nullopt;
   return Ailment{"link_slow",
                  fmt::format("has a slow or lossy link to store {}: round trips are {} ms late",
-                             there.to(), delay_ms)};
+                             there.to(), delay_ms),
+                 /*is_failure=*/false, /*is_slowness=*/true};
 }
 
 }  // namespace
@@ -116,11 +117,24 @@ std::map<uint64_t, Ailment> FindOutliers(const std::map<uint64_t, const Symptoms
       const std::string text =
           fmt::format(fmt::runtime(measure.text), static_cast<double>(own) / 1000,
                       static_cast<double>(usual) / 1000);
-      outliers.try_emplace(
-          id, Ailment{measure.cause, text, measure.is_standstill && own >= kFailureMs});
+      outliers.try_emplace(id,
+                           Ailment{measure.cause, text, measure.is_standstill && own >= kFailureMs,
+                                   !measure.is_standstill});
     }
   }
   return outliers;
+}
+
+bool SlownessFilter::Counts(const Ailment& ailment, env::Instant now, uint64_t server,
+                            uint64_t other) {
+  if (!ailment.is_slowness) return true;
+  if (std::exchange(swept_at_, now) != now)
+    std::erase_if(spells_, [now](const auto& one) {
+      return now - one.second.last > std::chrono::seconds(2);
+    });
+  Spell& spell = spells_.try_emplace({server, other}, Spell{now, now}).first->second;
+  spell.last = now;
+  return now - spell.first >= std::chrono::seconds(kSeconds);
 }
 
 void HealthJudge::OnPing(const liveness::v1::PingRequest& ping) {
@@ -190,7 +204,9 @@ std::map<uint64_t, Ailment> HealthJudge::FindAilments(const StoreMap& stores, en
     // Every outage is a relapse, also during a probation.
     record.ailing_at = now - record.probation;
   }
-  ailments.merge(FindOutliers(present));
+  for (const auto& [id, ailment] : FindOutliers(present)) {
+    if (slowness_.Counts(ailment, now, id)) ailments.emplace(id, ailment);
+  }
   return ailments;
 }
 
@@ -223,7 +239,7 @@ void HealthJudge::MarkOutliers(StoreMap& stores, env::Instant now,
 }
 
 void HealthJudge::FindBadLinks(const StoreMap& stores, env::Instant now,
-                               std::vector<HealthFinding>& findings) const {
+                               std::vector<HealthFinding>& findings) {
   for (const uint64_t id : missed_) {
     const StoreInfo& store = stores.at(StoreId(id));
     // After an election, stores need a few seconds to find this leader.
@@ -252,7 +268,8 @@ void HealthJudge::FindBadLinks(const StoreMap& stores, env::Instant now,
           std::max(record.health.symptoms().delay_ms(), theirs.symptoms().delay_ms());
       for (const liveness::v1::Link& back : theirs.links()) {
         if (back.to() != id.value()) continue;
-        if (const auto ailment = AilmentOfLink(there, back, usual))
+        const auto ailment = AilmentOfLink(there, back, usual);
+        if (ailment.has_value() && slowness_.Counts(*ailment, now, id.value(), other.value()))
           findings.push_back(FindingOf(stores.at(id), *ailment));
       }
     }

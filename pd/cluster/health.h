@@ -23,11 +23,30 @@ struct Ailment {
   // It follows the server's name.
   std::string text;
   bool is_failure = false;
+  bool is_slowness = false;
 };
 
 // Returns those that are much worse than most of the others, which are never more than a minority.
 std::map<uint64_t, Ailment> FindOutliers(
     const std::map<uint64_t, const liveness::v1::Symptoms*>& servers);
+
+// When all disks or links slow down, one of them shows it first. So slowness counts only once it
+// has stood out for a few seconds. Not thread-safe.
+class SlownessFilter {
+ public:
+  static constexpr int kSeconds = 4;
+
+  // Call it whenever the server, or its link to `other`, is found with the ailment.
+  bool Counts(const Ailment& ailment, env::Instant now, uint64_t server, uint64_t other = 0);
+
+ private:
+  struct Spell {
+    env::Instant first;
+    env::Instant last;
+  };
+  std::map<std::pair<uint64_t, uint64_t>, Spell> spells_;
+  env::Instant swept_at_;
+};
 
 // Remembers the stores' pings and relapses for one leadership. Not thread-safe.
 class HealthJudge {
@@ -61,10 +80,10 @@ class HealthJudge {
 
   std::map<uint64_t, Ailment> FindAilments(const StoreMap& stores, env::Instant now);
   void MarkOutliers(StoreMap& stores, env::Instant now, std::vector<HealthFinding>& findings);
-  void FindBadLinks(const StoreMap& stores, env::Instant now,
-                    std::vector<HealthFinding>& findings) const;
+  void FindBadLinks(const StoreMap& stores, env::Instant now, std::vector<HealthFinding>& findings);
 
   std::map<StoreId, Record> records_;
+  SlownessFilter slowness_;
   std::vector<uint64_t> missed_;
   liveness::v1::HealthReport report_;
 };

@@ -151,15 +151,17 @@ std::vector<HealthFinding> Replica::JudgeMembers() {
     if (link.has_symptoms()) servers[link.to()] = &link.symptoms();
   }
   std::vector<HealthFinding> findings;
-  const std::map<uint64_t, Ailment> outliers = FindOutliers(servers);
+  std::map<uint64_t, Ailment> outliers = FindOutliers(servers);
   MaybeYield(health, outliers);
+  const env::Instant now = deps_.clock->Now();
+  std::erase_if(outliers,
+                [&](const auto& one) { return !slowness_.Counts(one.second, now, one.first); });
   for (const auto& [id, ailment] : outliers) {
     servers.erase(id);
     const std::optional<Member> member = members_.Find(PeerId(id));
     if (!member.has_value()) continue;
     findings.push_back(ailment.Of("PD member " + member->name, member->address));
   }
-  const env::Instant now = deps_.clock->Now();
   if (!outliers.contains(self) || now < next_hand_over_) return findings;
   next_hand_over_ = now + kHandOverInterval;
   LOG_WARN("PD leader: handing over, because this member {}", outliers.at(self).text);

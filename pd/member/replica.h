@@ -108,6 +108,7 @@ class Replica final : public multiraft::Tenant {
   KeyHistory keys_;
   env::Instant next_hand_over_;
   LeaderPreference preference_;
+  SlownessFilter slowness_;
   const std::shared_ptr<multiraft::LeaderLease> lease_ = std::make_shared<multiraft::LeaderLease>();
   // Destroyed in reverse: the host, whose threads call the other two, first.
   std::unique_ptr<RaftMetaStore> store_;

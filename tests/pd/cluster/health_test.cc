@@ -61,19 +61,28 @@ class HealthTest : public ::testing::Test {
 TEST_F(HealthTest, ADiskIsSlowOnlyBesideFasterOnes) {
   AddStores(3);
   Of(1).set_sync_us(19'000);
-  Pass(1);
+  Pass(SlownessFilter::kSeconds + 1);
   EXPECT_THAT(Findings(), IsEmpty());
   Of(1).set_sync_us(400'000);
   Of(2).set_sync_us(300'000);
-  Pass(1);
+  Pass(SlownessFilter::kSeconds + 1);
   EXPECT_THAT(Findings(), IsEmpty());
   Of(2).set_sync_us(0);
-  Pass(1);
+  Pass(SlownessFilter::kSeconds + 1);
   EXPECT_THAT(Findings(), IsEmpty()) << "an idle store proves nothing";
   Of(2).set_sync_us(2000);
-  Pass(1);
+  Pass(SlownessFilter::kSeconds + 1);
   EXPECT_THAT(Findings(), ElementsAre("store 1 slow_disk"));
   EXPECT_THAT(Outliers(), ElementsAre(1));
+}
+
+TEST_F(HealthTest, TheFirstToShowACommonSlownessIsNotBlamed) {
+  AddStores(3);
+  for (const uint64_t id : {1, 2, 3}) {
+    Of(id).set_delay_ms(100);
+    Pass(3);
+    EXPECT_THAT(Findings(), IsEmpty());
+  }
 }
 
 TEST_F(HealthTest, EachRelapseDoublesTheProbationUntilARestart) {
@@ -100,7 +109,7 @@ TEST_F(HealthTest, EachRelapseDoublesTheProbationUntilARestart) {
 TEST_F(HealthTest, OutliersAreAMinorityAndThePresentOnesComeFirst) {
   AddStores(4);
   Of(1).set_log_stall_ms(5000);
-  Of(2).set_delay_ms(500);
+  Of(2).set_silent_ms(5000);
   Pass(1);
   EXPECT_THAT(Outliers(), ElementsAre(1));
   Of(1).set_log_stall_ms(0);
@@ -152,7 +161,7 @@ TEST_F(HealthTest, TheReportIsBoundedAndBeginsWithFailures) {
   AddStores(500);
   for (uint64_t id = 1; id < 100; ++id) Of(id).set_delay_ms(300);
   Of(500).set_apply_stall_ms(9000);
-  Pass(1);
+  Pass(SlownessFilter::kSeconds + 1);
   EXPECT_EQ(Findings().size(), 32u);
   EXPECT_EQ(Findings().front(), "store 500 apply_stalled");
   EXPECT_EQ(cluster_.Health().omitted(), 68u);
