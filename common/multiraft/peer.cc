@@ -253,6 +253,16 @@ void Peer::Step(net::Envelope envelope, bool overloaded) {
   if (from_leader && std::holds_alternative<raft::Heartbeat>(message.body)) {
     truncator_->OnNeededFrom(envelope.log_needed_from);
   }
+  // The lease saves a follower's read a round of heartbeats, as it does the leader's own.
+  if (const auto* read = std::get_if<raft::ReadIndexRequest>(&message.body);
+      read != nullptr && node_->role() == raft::Role::kLeader && lease_.ValidAt(env_->round.now)) {
+    hibernation_->OnRead();
+    Send({peer_id_, message.from, node_->term(),
+          raft::ReadIndexResponse{.read_id = read->read_id, .index = node_->commit()}});
+    // No heartbeat carries the commit index for which the follower now waits.
+    node_->TellCommit();
+    return Touch();
+  }
   const Hibernation::Notice notice = Hibernation::NoticeOf(envelope);
   if (envelope.lease_ms > 0) lease_.OnFollowerLimit(std::chrono::milliseconds(envelope.lease_ms));
   if (!node_->Step(std::move(message)).ok()) env_->metrics->messages_dropped.Increment();

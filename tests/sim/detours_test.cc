@@ -113,6 +113,18 @@ TEST_F(ZonesTest, TheNearReplicaAnswersWithTheLatestValueOrIsLeftOut) {
   cluster_.fabric().SetStreamTap(nullptr);
 }
 
+TEST_F(ZonesTest, ANearReadTakesOneRoundTripToTheLeader) {
+  testing::NetworkFaults faults;
+  faults.further_delay = [](const net::Envelope&) { return std::chrono::milliseconds(50); };
+  cluster_.network().SetFaults(faults);
+  // The first read finds a leader that has just woken, and has no lease yet.
+  for (const char* value : {"first", "second"}) {
+    ASSERT_TRUE(Put(value).ok());
+    EXPECT_EQ(Get(), value);
+  }
+  EXPECT_NEAR(took_ms_, 120, 20);
+}
+
 TEST_F(ZonesTest, PdsLeaderReturnsToThePreferredMemberAfterAProbation) {
   PdNode* const preferred = cluster_.pd().front().get();
   EXPECT_EQ(cluster_.PdLeader(), preferred);
