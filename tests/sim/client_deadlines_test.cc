@@ -86,8 +86,10 @@ TEST_F(ResignationTest, TheLeaseEndsBeforeTheSuccessorLeads) {
   old.scheduler().HoldStage("log-writer", true);
   raw().PutAsync("k", "stuck", {}, [](const absl::Status&) {});
   const auto has_successor = [&] {
-    return std::ranges::any_of(cluster_.Led(),
-                               [&](const auto& led) { return led->self.id() != view->self.id(); });
+    return std::ranges::any_of(cluster_.stores(), [&](const auto& node) {
+      const store::RegionViewPtr replica = node->core().index().All().front();
+      return node.get() != &old && replica->peer->leader.load() == replica->self.id();
+    });
   };
   ASSERT_TRUE(cluster_.world().RunUntil(has_successor, seconds(3)));
   EXPECT_FALSE(view->peer->lease.ValidAt(old.scheduler().Now()));

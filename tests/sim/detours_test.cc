@@ -27,6 +27,8 @@ TEST_F(DetoursTest, AStoreIsReachedThroughAnotherUntilItsLinkHeals) {
   CutOffLeader();
   EXPECT_LE(took_ms_, 2500);
   EXPECT_THAT(ProxyOf(Leader().host()), StartsWith("store"));
+  // The first check of the direct way must have timed out, or its late answer ends the detour.
+  cluster_.world().RunFor(seconds(10));
   cluster_.HealLinks();
   // No write is lost while the way changes.
   for (const env::Instant end = cluster_.world().now() + seconds(7); cluster_.world().now() < end;)
@@ -96,8 +98,10 @@ TEST_F(ZonesTest, TheNearReplicaAnswersWithTheLatestValueOrIsLeftOut) {
   const std::string near = cluster_.stores()[2]->host();
   ASSERT_NE(Leader().host(), near);
   std::string answerer;
+  int sent_nearby = 0;
   cluster_.fabric().SetStreamTap([&](const Endpoint& from, const Endpoint& to, const auto&) {
     if (to.host == "client1") answerer = from.host;
+    sent_nearby += from.host == "client1" && to.host == near;
   });
   for (const char* value : {"first", "second"}) {
     ASSERT_TRUE(Put(value).ok());
@@ -106,10 +110,12 @@ TEST_F(ZonesTest, TheNearReplicaAnswersWithTheLatestValueOrIsLeftOut) {
   }
   cluster_.Cut(Leader().host(), near);
   ASSERT_TRUE(Put("third").ok());
-  for (const int64_t limit_ms : {1100, 100}) {
-    EXPECT_EQ(Get(), "third");
-    EXPECT_LE(took_ms_, limit_ms);
-  }
+  EXPECT_EQ(Get(), "third");
+  EXPECT_LE(took_ms_, 1100);
+  sent_nearby = 0;
+  EXPECT_EQ(Get(), "third");
+  EXPECT_LE(took_ms_, 100);
+  EXPECT_EQ(sent_nearby, 0);
   cluster_.fabric().SetStreamTap(nullptr);
 }
 
