@@ -9,15 +9,19 @@ import unittest
 from users_test import BILLING, ORDERS, TXN, Teams, harness
 
 
+def tunnel_to(cluster: harness.Cluster) -> dict[str, str]:
+    library = harness.compile_library(pathlib.Path(__file__).with_name("one_address.c"), cluster.directory)
+    return {"LD_PRELOAD": str(library), "FLOTILLA_TUNNEL_PORT": str(cluster.base), "FLOTILLA_PD": "127.0.0.1:1"}
+
+
 class OneAddressTest(unittest.TestCase):
     cluster: Teams
     tunnel: dict[str, str]
 
     @classmethod
     def setUpClass(cls) -> None:
-        cluster = cls.cluster = cls.enterClassContext(Teams(stores=3, tls=True))
-        library = harness.compile_library(pathlib.Path(__file__).with_name("one_address.c"), cluster.directory)
-        cls.tunnel = {"LD_PRELOAD": str(library), "FLOTILLA_TUNNEL_PORT": str(cluster.base), "FLOTILLA_PD": "127.0.0.1:1"}
+        cls.cluster = cls.enterClassContext(Teams(stores=3, tls=True))
+        cls.tunnel = tunnel_to(cls.cluster)
 
     def outside(self, user: str, *words: object, code: int = 0) -> str:
         done = subprocess.run([str(word) for word in (self.cluster.program, *words)], capture_output=True, text=True, check=False,
@@ -43,6 +47,18 @@ class OneAddressTest(unittest.TestCase):
             self.outside(user, *ORDERS, "kv", "put", "k", "v")
             self.assertIn("user shop", self.outside(user, *BILLING, "kv", "get", "secret", code=1))
             self.assertIn("user shop", self.outside(user, "keyspace", "create", "mine", code=1))
+
+    def test_a_missing_key_is_looked_for_among_the_other_kind(self) -> None:
+        self.outside("admin", TXN, "kv", "put", "only-there", "v")
+        self.assertIn(TXN, self.outside("admin", "kv", "get", "only-there", code=3))
+
+
+class NoWayTest(unittest.TestCase):
+    def test_the_error_says_that_forwarding_is_off(self) -> None:
+        with harness.Cluster(flags=["--pd-flag=--server.forwarding=false"]) as cluster:
+            done = subprocess.run([cluster.program, "--timeout", "5s", "kv", "get", "k"], capture_output=True, text=True,
+                                  check=False, env=cluster.environment | tunnel_to(cluster))
+            self.assertIn("does not forward (server.forwarding)", done.stderr)
 
 
 if __name__ == "__main__":
