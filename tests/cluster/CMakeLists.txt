@@ -71,5 +71,5 @@ set_tests_properties(cluster_bulk_test cluster_users_test cluster_teams_test clu
 set_tests_properties(cluster_debug_test PROPERTIES LABELS "slow;processes;measures")
 set_tests_properties(cluster_hung_read_time_test PROPERTIES LABELS "slow;processes;alone")
 # A sanitizer's runtime must come before any preloaded library.
-flotilla_cluster_script(cluster_one_address_test one_address_test.py OneAddressTest)
+flotilla_cluster_script(cluster_one_address_test one_address_test.py "OneAddressTest;NoWayTest")
 set_tests_properties(cluster_one_address_test PROPERTIES LABELS "slow;processes;measures")
