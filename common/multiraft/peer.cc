@@ -212,7 +212,8 @@ void Peer::AddRead(ReadRequest read) {
     return;
   }
   // A follower that has stalled would keep the read until its deadline.
-  if (env_->health.handicap != nullptr && node_->role() != raft::Role::kLeader && IsUnfit())
+  if (env_->health.handicap != nullptr && !env_->health.handicap->is_only_slow &&
+      node_->role() != raft::Role::kLeader && IsUnfit())
     return std::move(read.callback)(delegate_->NotLeader(node_->leader()));
   Wake();
   hibernation_->OnRead();
