@@ -159,16 +159,19 @@ std::shared_ptr<const Handicap> HealthMonitor::FindHandicap() const {
     if (handicap.stall.empty()) lasted_ms = std::max(lasted_ms, MillisOf(partner.blocked_for));
   }
   bool lacks_only_pd = false;
-  if (handicap.stall.empty() && handicap.blocked.empty()) {
+  // A minority of blocked links makes no leader resign, so it must not hide another cause.
+  if (handicap.stall.empty() && symptoms_.blocked_ms() <= MillisOf(2 * timeout)) {
     // A leader needs timestamps for transactions and feeds, and PD cannot tell it to hand over.
-    lasted_ms = MillisOf(pd_silent_for_.value_or(0));
-    lacks_only_pd = lasted_ms >= std::max(kPdPatienceMs, MillisOf(timeout));
+    const uint64_t without_pd_ms = MillisOf(pd_silent_for_.value_or(0));
+    lacks_only_pd = without_pd_ms >= std::max(kPdPatienceMs, MillisOf(timeout));
     // PD's transfers fail behind a full link, because no successor catches up in time.
     handicap.is_only_slow = !lacks_only_pd && congested_for_ >= 3 * timeout;
-    if (!lacks_only_pd && !handicap.is_only_slow) return nullptr;
-    if (handicap.is_only_slow) lasted_ms = MillisOf(timeout);
-    handicap.stall = lacks_only_pd ? "it does not reach PD" : "its links are congested";
+    if (lacks_only_pd || handicap.is_only_slow) {
+      lasted_ms = lacks_only_pd ? without_pd_ms : MillisOf(timeout);
+      handicap.stall = lacks_only_pd ? "it does not reach PD" : "its links are congested";
+    }
   }
+  if (handicap.stall.empty() && handicap.blocked.empty()) return nullptr;
   for (const auto& [id, partner] : partners_) {
     const uint64_t its_silence_ms = partner.symptoms.recent_pd_silence_ms();
     if (lacks_only_pd && (its_silence_ms == 0 || its_silence_ms > kPdPatienceMs / 2)) continue;

@@ -124,5 +124,21 @@ TEST_F(HealthMonitorTest, ABacklogAtEitherEndIsNoDelayOfTheNetwork) {
   EXPECT_EQ(one_.monitor.Report().symptoms().delay_ms(), 200u);
 }
 
+TEST_F(HealthMonitorTest, OneBlockedLinkDoesNotHideThatAllAreCongested) {
+  for (int tick = 0; tick < 120; ++tick) {
+    Ticks(1);
+    if (tick == 20) delay_ += std::chrono::milliseconds(200);
+    // A third host answers the probes, except those beside the entries.
+    liveness::v1::Probe probe;
+    probe.set_echo_us(1000 * env::Millis((now_ - 2 * delay_).time_since_epoch()));
+    one_.monitor.OnProbe(
+        net::MakeProbe(StoreId(3), StoreId(1), Bytes(probe.SerializeAsString()), false), now_);
+  }
+  const auto handicap = one_.monitor.handicap();
+  ASSERT_NE(handicap, nullptr);
+  EXPECT_TRUE(handicap->blocked.contains(StoreId(3)));
+  EXPECT_EQ(handicap->stall, "its links are congested");
+}
+
 }  // namespace
 }  // namespace flotilla::multiraft
