@@ -12,19 +12,11 @@
 namespace flotilla::pd {
 namespace {
 
-constexpr uint64_t kDiskBytes = 4096 * kGiB;
 constexpr size_t kRegionTurns = kRegionReportInterval / kFleetStep;
 constexpr size_t kStoreTurns = kStoreReportInterval / kFleetStep;
 constexpr size_t kVoters = 3;
 // A snapshot is made and taken in, however small it is; several at a time.
 constexpr env::Duration kSnapshotLatency = std::chrono::milliseconds(200);
-
-template <typename Peers>
-void ErasePeer(Peers* peers, uint64_t id) {
-  const auto gone = std::remove_if(peers->begin(), peers->end(),
-                                   [id](const metapb::Peer& peer) { return peer.id() == id; });
-  peers->erase(gone, peers->end());
-}
 
 }  // namespace
 
@@ -34,18 +26,23 @@ Fleet::Fleet(uint64_t cluster_id, const StoreSpeed& speed, AllocateIds allocate_
       allocate_ids_(std::move(allocate_ids)),
       turns_(kRegionTurns) {}
 
-void Fleet::AddStore(std::string zone) { stores_.emplace_back().zone = std::move(zone); }
+void Fleet::AddStore(std::string zone, uint64_t capacity) {
+  stores_.emplace_back().zone = std::move(zone);
+  stores_.back().capacity = capacity;
+}
 
 Fleet::Region& Fleet::Insert(Region region) {
   Region& stored = regions_.emplace_back(std::move(region));
   const uint64_t id = stored.region().id();
   CHECK(by_id_.emplace(id, &stored).second) << "region " << id << " twice";
+  for (const metapb::Peer& peer : stored.region().peers())
+    StoreAt(peer.store_id()).bytes += stored.approximate_size();
   turns_[regions_.size() % kRegionTurns].push_back(&stored);
   due_.push_back(&stored);
   return stored;
 }
 
-void Fleet::AddRegion(const metapb::Region& meta, uint64_t bytes) {
+void Fleet::AddRegion(const metapb::Region& meta, uint64_t bytes, bool is_hot) {
   Region region;
   region.mutable_header()->set_cluster_id(cluster_id_);
   *region.mutable_region() = meta;
@@ -53,8 +50,7 @@ void Fleet::AddRegion(const metapb::Region& meta, uint64_t bytes) {
   region.set_term(6);
   region.set_approximate_size(bytes);
   region.set_approximate_keys(bytes / 100);
-  // A little is written to each, and no region is hot.
-  region.set_bytes_written(600 * kKiB);
+  region.set_bytes_written(600 * (is_hot ? kMiB : kKiB));
   region.set_keys_written(6000);
   region.mutable_interval()->set_end_timestamp(
       static_cast<uint64_t>(env::Seconds(kRegionReportInterval)));
@@ -72,6 +68,16 @@ void Fleet::Kill(uint64_t store, env::Instant now) {
     }
     region.set_term(region.term() + 1);
     due_.push_back(&region);
+  }
+}
+
+void Fleet::Revive(uint64_t store, env::Instant now) {
+  StoreAt(store).died.reset();
+  for (Region& region : regions_) {
+    if (!region.down_peers().empty()) due_.push_back(&region);
+    for (const metapb::Peer& peer : region.pending_peers()) {
+      if (peer.store_id() == store) arrivals_.emplace(now, std::pair(&region, peer.id()));
+    }
   }
 }
 
@@ -120,19 +126,31 @@ void Fleet::Split(Region& region, const std::vector<std::string>& keys) {
 
 void Fleet::AddLearner(Region& region, const metapb::Peer& learner, env::Instant now) {
   *region.add_pending_peers() = learner;
+  StoreAt(learner.store_id()).bytes += region.approximate_size();
+  StoreAt(learner.store_id()).arriving_bytes += region.approximate_size();
   // On a dead store it waits for ever.
   if (!IsAlive(learner.store_id())) return;
   Store& from = StoreAt(region.leader().store_id());
   Store& to = StoreAt(learner.store_id());
   const double seconds =
       static_cast<double>(region.approximate_size()) / static_cast<double>(speed_.bytes_a_second);
-  const env::Instant end =
-      std::max({now, from.sends_until, to.receives_until}) +
+  const auto time =
       std::chrono::duration_cast<env::Duration>(std::chrono::duration<double>(seconds));
-  from.sends_until = end;
-  to.receives_until = end;
+  // A store that waits for a busy partner serves its other partners meanwhile.
+  from.sends_until = std::max(now, from.sends_until) + time;
+  to.receives_until = std::max(now, to.receives_until) + time;
+  const env::Instant end = std::max(from.sends_until, to.receives_until);
   to.replicas_made += region.approximate_size() > 0;
   arrivals_.emplace(end + kSnapshotLatency, std::pair(&region, learner.id()));
+}
+
+void Fleet::EndSnapshot(Region& region, uint64_t peer) {
+  auto& pending = *region.mutable_pending_peers();
+  const auto it = std::find_if(pending.begin(), pending.end(),
+                               [peer](const metapb::Peer& one) { return one.id() == peer; });
+  if (it == pending.end()) return;
+  StoreAt(it->store_id()).arriving_bytes -= region.approximate_size();
+  pending.erase(it);
 }
 
 void Fleet::TransferLeader(Region& region, const metapb::Peer& to, env::Instant now) {
@@ -177,7 +195,8 @@ void Fleet::Obey(const pdpb::RegionHeartbeatResponse& told, env::Instant now) {
     }
     AddLearner(region, change.peer(), now);
   } else if (change.change_type() == eraftpb::RemoveNode) {
-    ErasePeer(region.mutable_pending_peers(), change.peer().id());
+    EndSnapshot(region, change.peer().id());
+    StoreAt(change.peer().store_id()).bytes -= region.approximate_size();
   }
   ChangeMembers(*region.mutable_region(), told);
   due_.push_back(&region);
@@ -190,7 +209,7 @@ void Fleet::Step(env::Instant now) {
   while (!arrivals_.empty() && arrivals_.begin()->first <= now) {
     const auto [region, peer] = arrivals_.begin()->second;
     arrivals_.erase(arrivals_.begin());
-    ErasePeer(region->mutable_pending_peers(), peer);
+    EndSnapshot(*region, peer);
     due_.push_back(region);
   }
   while (!elections_.empty() && elections_.begin()->first <= now) {
@@ -232,8 +251,11 @@ std::vector<pdpb::StoreStats> Fleet::TakeStoreReports() {
     if (stores_[i].died.has_value()) continue;
     pdpb::StoreStats& stats = reports.emplace_back();
     stats.set_store_id(i + 1);
-    stats.set_capacity(kDiskBytes);
-    stats.set_available(kDiskBytes / 2);
+    Store& store = stores_[i];
+    uint64_t used = store.bytes - store.arriving_bytes;
+    if (has_late_statistics_) used = std::exchange(store.earlier_use, used).value_or(used);
+    stats.set_capacity(store.capacity);
+    stats.set_available(store.capacity - std::min(used, store.capacity));
   }
   return reports;
 }

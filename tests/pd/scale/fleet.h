@@ -17,8 +17,10 @@
 #include "absl/container/flat_hash_map.h"
 #include "absl/container/flat_hash_set.h"
 #include "absl/functional/any_invocable.h"
+#include "common/base/units.h"
 #include "common/env/clock.h"
 #include "common/env/random.h"
+#include "pd/cluster/heartbeat_streams.h"
 #include "tikv/pdpb.pb.h"
 
 namespace flotilla::pd {
@@ -37,8 +39,22 @@ struct StoreSpeed {
   uint64_t transfers_a_second = 1000;
 };
 
+// One stream for all stores: instructions name the peer that they are for.
+class Instructions final : public HeartbeatSink {
+ public:
+  void Send(pdpb::RegionHeartbeatResponse told) override { told_.push_back(std::move(told)); }
+  void Acknowledge() override {}
+  void Close(absl::Status) override {}
+  std::vector<pdpb::RegionHeartbeatResponse> Take() { return std::exchange(told_, {}); }
+
+ private:
+  std::vector<pdpb::RegionHeartbeatResponse> told_;
+};
+
 class Fleet {
  public:
+  // What the leader reports is all that is known of a region.
+  using Region = pdpb::RegionHeartbeatRequest;
   // Fetches `count` ids from PD, as AllocID does, and returns the first one.
   using AllocateIds = absl::AnyInvocable<uint64_t(uint32_t count)>;
 
@@ -46,13 +62,16 @@ class Fleet {
   Fleet(uint64_t cluster_id, const StoreSpeed& speed, AllocateIds allocate_ids);
 
   // The next store, from 1 on. `zone` may be empty.
-  void AddStore(std::string zone);
+  void AddStore(std::string zone, uint64_t capacity = 4096 * kGiB);
   // Its leader is the first peer. It is reported at the next opportunity.
-  void AddRegion(const metapb::Region& region, uint64_t bytes);
+  void AddRegion(const metapb::Region& region, uint64_t bytes, bool is_hot = false);
+  // Each report of a store then has the free space of the time of its previous one.
+  void DelayStatistics() { has_late_statistics_ = true; }
 
   // --- What happens -----------------------------------------------------------------------------
   // The store answers nobody any more; where it led, the next voter that lives leads.
   void Kill(uint64_t store, env::Instant now);
+  void Revive(uint64_t store, env::Instant now);
   // Each region is led by the one of its stores that has the lowest id.
   void CrowdLeaders();
   // So many regions, picked at random among those of the beginning, have grown and split: new data
@@ -69,6 +88,10 @@ class Fleet {
   std::vector<pdpb::StoreStats> TakeStoreReports();
 
   // --- What is true -----------------------------------------------------------------------------
+  const std::deque<Region>& regions() const { return regions_; }
+  const Region& RegionAt(uint64_t id) const { return *by_id_.at(id); }
+  // Includes the replicas whose snapshots are on their way.
+  uint64_t BytesOn(uint64_t store) const { return StoreAt(store).bytes; }
   size_t region_count() const { return regions_.size(); }
   bool IsAlive(uint64_t store) const { return !StoreAt(store).died.has_value(); }
   // Replicas with data that were made on these stores, the last one included.
@@ -82,8 +105,6 @@ class Fleet {
   Health Check() const;
 
  private:
-  // What the leader reports is all that is known of a region.
-  using Region = pdpb::RegionHeartbeatRequest;
   struct Store {
     std::string zone;
     std::optional<env::Instant> died;
@@ -93,12 +114,18 @@ class Fleet {
     // Until then it is busy with transfers of leaders.
     env::Instant elects_until;
     uint64_t replicas_made = 0;
+    uint64_t capacity = 0;
+    uint64_t bytes = 0;
+    // The part of `bytes` that is not on the disk yet.
+    uint64_t arriving_bytes = 0;
+    std::optional<uint64_t> earlier_use;
   };
 
   Store& StoreAt(uint64_t id) { return stores_[id - 1]; }
   const Store& StoreAt(uint64_t id) const { return stores_[id - 1]; }
   Region& Insert(Region region);
   void AddLearner(Region& region, const metapb::Peer& learner, env::Instant now);
+  void EndSnapshot(Region& region, uint64_t peer);
   void TransferLeader(Region& region, const metapb::Peer& to, env::Instant now);
   void Split(Region& region, const std::vector<std::string>& keys);
   void FillDownPeers(Region& region, env::Instant now) const;
@@ -108,6 +135,7 @@ class Fleet {
   AllocateIds allocate_ids_;
   std::vector<Store> stores_;
   bool has_dead_ = false;
+  bool has_late_statistics_ = false;
   std::deque<Region> regions_;
   size_t first_regions_ = 0;  // Those that were there before any split.
   absl::flat_hash_map<uint64_t, Region*> by_id_;

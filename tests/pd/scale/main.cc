@@ -12,12 +12,14 @@
 #include "common/base/log.h"
 #include "common/base/status_macros.h"
 #include "tests/pd/scale/simulation.h"
+#include "tests/pd/scale/uneven_run.h"
 
 namespace flotilla::pd {
 namespace {
 
 struct Arguments {
   Plan plan;
+  uint64_t seeds = 0;
   uint64_t seconds = 3600;
   uint64_t mib_a_second = 100;
   std::vector<std::string> options;
@@ -27,6 +29,7 @@ struct Arguments {
 
 constexpr char kExamples[] =
     "Examples:\n"
+    "  flotilla-pd-sim --seed 1 --seeds 100\n"
     "  flotilla-pd-sim --scenario join --stores 100 --regions 10000 --change 5\n"
     "  flotilla-pd-sim --scenario loss --stores 99 --zones 3 --set "
     "schedule.location-labels=zone --set schedule.max-store-down-time=5m\n"
@@ -74,6 +77,15 @@ void AddOptions(CLI::App& app, Arguments& arguments) {
                  "Level of PD's log; info tells of each operator why it began and how it ended")
       ->capture_default_str();
   app.add_flag("--json", arguments.json, "For programs");
+  CLI::Option* const seeds =
+      app.add_option("--seeds", arguments.seeds,
+                     "Instead of a scenario, draw this many uneven clusters, and check every move")
+          ->check(CLI::PositiveNumber);
+  for (CLI::Option* const other : app.get_options()) {
+    const std::string name = other->get_name();
+    if (other != seeds && name != "--seed" && name != "--log" && name != "--help")
+      seeds->excludes(other);
+  }
   app.footer(kExamples);
 }
 
@@ -94,6 +106,24 @@ absl::Status Prepare(Arguments& arguments) {
   return plan.Check();
 }
 
+int RunSeeds(uint64_t first, uint64_t count) {
+  uint64_t failed = 0;
+  for (uint64_t seed = first; seed < first + count; ++seed) {
+    const UnevenPlan plan = UnevenPlan::Draw(seed);
+    std::cout << "seed " << seed << ": " << plan.Describe() << std::flush;
+    UnevenRun run(plan);
+    absl::Status status = run.RunToRest();
+    status.Update(run.check().CheckCopies());
+    std::cout << "; " << run.check().copies() << " copies, " << run.check().futile_copies()
+              << " futile, in " << env::Seconds(run.moved_for()) << " s\n";
+    if (status.ok()) continue;
+    ++failed;
+    std::cout << "VIOLATION: " << status.message() << "\n";
+  }
+  std::cout << count - failed << " passed, " << failed << " failed\n";
+  return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
+
 int Run(int argc, char** argv) {
   Arguments arguments;
   CLI::App app(
@@ -106,6 +136,7 @@ int Run(int argc, char** argv) {
     std::cerr << "flotilla-pd-sim: " << status.message() << "\n";
     return 2;
   }
+  if (arguments.seeds > 0) return RunSeeds(arguments.plan.seed, arguments.seeds);
   const Report report = Simulation(arguments.plan, [](std::string_view line) {
                           std::cerr << line << std::endl;
                         }).Run();

@@ -95,18 +95,6 @@ env::Duration ProcessorTime() {
   return from(usage.ru_utime) + from(usage.ru_stime);
 }
 
-// One stream for all stores: instructions name the peer that they are for.
-class Simulation::Instructions final : public HeartbeatSink {
- public:
-  void Send(pdpb::RegionHeartbeatResponse told) override { told_.push_back(std::move(told)); }
-  void Acknowledge() override {}
-  void Close(absl::Status) override {}
-  std::vector<pdpb::RegionHeartbeatResponse> Take() { return std::exchange(told_, {}); }
-
- private:
-  std::vector<pdpb::RegionHeartbeatResponse> told_;
-};
-
 Simulation::Simulation(const Plan& plan, Watch watch)
     : plan_(WithoutMerges(plan)),
       watch_(std::move(watch)),
@@ -127,13 +115,13 @@ void Simulation::SaveMetadata() {
   // Stores have the first ids.
   command.mutable_reserve_ids()->set_count(plan_.all_stores());
   CHECK_EQ(leader_.Store(command).first_id(), 1u);
+  for (uint64_t id = 1; id <= plan_.stores; ++id) fleet_.AddStore(plan_.ZoneOf(id));
   SaveRegions(Starts());
   SaveStores();
 }
 
 void Simulation::SaveStores() {
   for (uint64_t id = 1; id <= plan_.stores; ++id) {
-    fleet_.AddStore(plan_.ZoneOf(id));
     leader_.SaveStore(MetaOf(plan_, id));
     if (plan_.WeightOf(id) == 1) continue;
     meta::v1::Command command;

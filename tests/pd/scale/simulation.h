@@ -60,8 +60,6 @@ class Simulation {
   Report Run();
 
  private:
-  class Instructions;
-
   // --- The beginning ----------------------------------------------------------------------------
   void SaveMetadata();
   void SaveStores();
