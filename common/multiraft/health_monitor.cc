@@ -221,6 +221,11 @@ void HealthMonitor::OnProbe(const net::Envelope& envelope, env::Instant now) {
   Lane& lane = partner.lanes[probe.is_beside_entries()];
   lane.sent_us = probe.sent_us();
   lane.arrived_us = now_us;
+  // The partner has restarted. Its old delays would make this host look unfit to succeed a leader.
+  if (probe.echo_us() == 0 && std::exchange(lane.echo_us, 0) != 0) {
+    partner.round_trips_us.clear();
+    partner.delay_ms = 0;
+  }
   // An echo from the future belongs to the clock that this machine had before a reboot.
   if (probe.echo_us() <= lane.echo_us || probe.echo_us() > now_us) return;
   const bool is_first = std::exchange(lane.echo_us, probe.echo_us()) == 0;

@@ -140,5 +140,14 @@ TEST_F(HealthMonitorTest, OneBlockedLinkDoesNotHideThatAllAreCongested) {
   EXPECT_EQ(handicap->stall, "its links are congested");
 }
 
+TEST_F(HealthMonitorTest, TheDelayOfALinkEndsWhenThePartnerRestarts) {
+  delay_ += std::chrono::milliseconds(200);
+  Ticks(40);
+  ASSERT_EQ(one_.monitor.Report().symptoms().delay_ms(), 400u);
+  one_.monitor.OnProbe(net::MakeProbe(StoreId(2), StoreId(1), Bytes(), false), now_);
+  Ticks(1);
+  EXPECT_EQ(one_.monitor.Report().symptoms().delay_ms(), 0u);
+}
+
 }  // namespace
 }  // namespace flotilla::multiraft
