@@ -159,7 +159,7 @@ std::shared_ptr<const Handicap> HealthMonitor::FindHandicap() const {
     if (handicap.stall.empty()) lasted_ms = std::max(lasted_ms, MillisOf(partner.blocked_for));
   }
   bool lacks_only_pd = false;
-  // A minority of blocked links makes no leader resign, so it must not hide another cause.
+  // A minority of blocked links may leave each group a quorum, so it must not hide another cause.
   if (handicap.stall.empty() && symptoms_.blocked_ms() <= MillisOf(2 * timeout)) {
     // A leader needs timestamps for transactions and feeds, and PD cannot tell it to hand over.
     const uint64_t without_pd_ms = MillisOf(pd_silent_for_.value_or(0));
