@@ -88,6 +88,9 @@ absl::Status Cluster::OnStoreHeartbeat(const pdpb::StoreStats& stats) {
     return absl::NotFoundError(absl::StrCat("invalid store ID ", stats.store_id(), ", not found"));
   }
   it->second.stats = stats;
+  const StoreRegions& regions = regions_.On(it->first);
+  it->second.measured =
+      std::exchange(it->second.reported, {regions.gained - regions.arriving, regions.given});
   it->second.is_slow = !health_.HasSymptomsOf(it->first) &&
                        stats.slow_score() >= (it->second.is_slow ? kRecoveredScore : kSlowScore);
   it->second.last_heartbeat = clock_->Now();
@@ -247,16 +250,9 @@ std::vector<RegionPtr> Cluster::ScanRoutes(const KeyRange& range, size_t limit) 
 }
 
 std::vector<RegionId> Cluster::LaggingOn(StoreId store) const {
-  std::vector<RegionId> lagging;
-  for (const RegionPtr& region : ScanRegions({}, 0)) {
-    const metapb::Peer* const peer = region->PeerOn(store);
-    if (peer == nullptr || peer->role() == metapb::Learner) continue;
-    const PeerId id(peer->id());
-    if (!region->HasLeader() || region->IsPending(id) || region->IsDown(id)) {
-      lagging.push_back(region->id());
-    }
-  }
-  return lagging;
+  MutexLock lock(mutex_);
+  const StoreRegions& regions = regions_.On(store);
+  return {regions.lagging.begin(), regions.lagging.end()};
 }
 
 size_t Cluster::region_count() const {

@@ -67,6 +67,11 @@ RegionPtr RegionFromHeartbeat(const pdpb::RegionHeartbeatRequest& request);
 // As stored: without a leader.
 RegionPtr RegionFromMeta(metapb::Region meta);
 
+// Whether the peer is a voter once the region has left its joint configuration.
+inline bool WillVote(const metapb::Peer& peer) {
+  return peer.role() == metapb::Voter || peer.role() == metapb::IncomingVoter;
+}
+
 // Does moving a region of that size cost no more than moving an empty one? Such moves have a limit
 // of their own, by store: new keyspaces make thousands of them.
 inline bool IsNearlyEmpty(uint64_t region_bytes) { return region_bytes < kMiB; }

@@ -1,6 +1,7 @@
 #include "pd/cluster/region_tree.h"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -80,6 +81,7 @@ absl::StatusOr<RegionTree::PutOutcome> RegionTree::Put(RegionPtr region, env::In
   RegionPast past;
   past.range_since = now;
   if (origin != nullptr) {
+    CountMoves(*origin, *region);
     const RegionPast before = Erase(origin);
     const bool same_range = origin->start() == region->start() && origin->end() == region->end();
     if (same_range) past = before;
@@ -95,19 +97,19 @@ absl::StatusOr<RegionTree::PutOutcome> RegionTree::Put(RegionPtr region, env::In
 
 RegionPtr RegionTree::Find(RegionId id) const {
   const auto it = by_id_.find(id);
-  return it == by_id_.end() ? nullptr : it->second.region;
+  return it == by_id_.end() ? nullptr : it->second->region;
 }
 
 const RegionPast* RegionTree::PastOf(RegionId id) const {
   const auto it = by_id_.find(id);
-  return it == by_id_.end() ? nullptr : &it->second.past;
+  return it == by_id_.end() ? nullptr : &it->second->past;
 }
 
 RegionPtr RegionTree::FindByKey(std::string_view key) const {
   auto it = by_start_.upper_bound(std::string(key));
   if (it == by_start_.begin()) return nullptr;
   --it;
-  const RegionPtr& region = it->second;
+  const RegionPtr& region = it->second->region;
   return region->end().empty() || key < region->end() ? region : nullptr;
 }
 
@@ -118,7 +120,7 @@ RegionPtr RegionTree::FindPrevious(std::string_view key) const {
   if (it == by_start_.begin()) return nullptr;
   --it;
   // A hole between the two means that the neighbour is not known.
-  return it->second->end() == current->start() ? it->second : nullptr;
+  return it->second->region->end() == current->start() ? it->second->region : nullptr;
 }
 
 std::vector<RegionPtr> RegionTree::Scan(const KeyRange& range, size_t limit) const {
@@ -126,11 +128,12 @@ std::vector<RegionPtr> RegionTree::Scan(const KeyRange& range, size_t limit) con
   auto it = by_start_.upper_bound(range.start);
   if (it != by_start_.begin()) {
     const auto before = std::prev(it);
-    if (before->second->end().empty() || before->second->end() > range.start) it = before;
+    if (before->second->region->end().empty() || before->second->region->end() > range.start)
+      it = before;
   }
   for (; it != by_start_.end(); ++it) {
     if (!range.end.empty() && it->first >= range.end) break;
-    found.push_back(it->second);
+    found.push_back(it->second->region);
     if (limit != 0 && found.size() >= limit) break;
   }
   return found;
@@ -139,32 +142,28 @@ std::vector<RegionPtr> RegionTree::Scan(const KeyRange& range, size_t limit) con
 std::vector<RegionPtr> RegionTree::NextById(RegionId after, size_t limit) const {
   std::vector<RegionPtr> found;
   for (auto it = by_id_.upper_bound(after); it != by_id_.end() && found.size() < limit; ++it) {
-    found.push_back(it->second.region);
+    found.push_back(it->second->region);
   }
   return found;
 }
 
 void RegionTree::Refresh(RegionPtr region) {
-  Known& known = by_id_.find(region->id())->second;
-  for (const metapb::Peer& peer : region->meta.peers()) {
-    StoreRegions& store = stores_[StoreId(peer.store_id())];
-    store.bytes += region->approximate_bytes - known.region->approximate_bytes;
-  }
-  const Flow before = known.past.flow;
+  Known& known = *by_id_.find(region->id())->second;
+  CountReport(known, -1);
   known.past.OnReport(*region);
-  if (region->HasLeader()) {
-    StoreRegions& store = stores_[region->leader_store()];
-    store.flow -= before;
-    store.flow += known.past.flow;
-    store.led_bytes += region->approximate_bytes - known.region->approximate_bytes;
-  }
-  if (known.past.IsHot()) {
-    hot_.insert(region->id());
-  } else {
-    hot_.erase(region->id());
-  }
-  by_start_.find(region->start())->second = region;
   known.region = std::move(region);
+  CountReport(known, 1);
+}
+
+const RingCensus& RegionTree::CensusOf(const HashRing& ring) const {
+  const auto [it, is_new] = rings_.try_emplace(ring.keyspace, ring);
+  if (is_new) {
+    for (const RegionPtr& region : Scan(ring.range(), 0)) {
+      if (KeyspaceAt(region->start()) == ring.keyspace) it->second.Count(*region, 1);
+    }
+  }
+  it->second.Settle();
+  return it->second;
 }
 
 const StoreRegions& RegionTree::On(StoreId store) const {
@@ -180,50 +179,80 @@ int RegionTree::PeerCount(StoreId store) const {
 int RegionTree::LeaderCount(StoreId store) const { return static_cast<int>(On(store).led.size()); }
 
 void RegionTree::Insert(const RegionPtr& region, const RegionPast& past) {
-  const bool new_start = by_start_.emplace(region->start(), region).second;
-  const auto [it, new_id] = by_id_.emplace(region->id(), Known{region, past});
+  const auto [it, new_id] =
+      by_id_.emplace(region->id(), std::make_unique<Known>(Known{region, past}));
+  const bool new_start = by_start_.emplace(region->start(), it->second.get()).second;
   CHECK(new_start && new_id) << DescribeRegion(region->meta) << " overlaps what is in the tree";
-  AddToStores(it->second);
+  CountPlacement(*region, 1);
+  CountReport(*it->second, 1);
 }
 
 RegionPast RegionTree::Erase(const RegionPtr& region) {
   by_start_.erase(region->start());
   const auto it = by_id_.find(region->id());
   CHECK(it != by_id_.end()) << DescribeRegion(region->meta);
-  const RegionPast past = it->second.past;
-  TakeFromStores(it->second);
+  const RegionPast past = it->second->past;
+  CountPlacement(*region, -1);
+  CountReport(*it->second, -1);
   by_id_.erase(it);
   return past;
 }
 
-void RegionTree::AddToStores(const Known& known) {
-  const RegionInfo& region = *known.region;
+void RegionTree::CountPlacement(const RegionInfo& region, int sign) {
   for (const metapb::Peer& peer : region.meta.peers()) {
     StoreRegions& store = stores_[StoreId(peer.store_id())];
     const bool leads = region.HasLeader() && peer.id() == region.leader.id();
-    (leads ? store.led : store.followed).Insert(region.id());
-    store.bytes += region.approximate_bytes;
-    if (!leads) continue;
-    store.led_bytes += region.approximate_bytes;
-    store.flow += known.past.flow;
+    (leads ? store.led : store.followed).Set(region.id(), sign > 0);
+    for (const metapb::Peer& other : region.meta.peers()) {
+      if (&other == &peer || !WillVote(peer) || !WillVote(other)) continue;
+      const auto partner = store.partners.try_emplace(StoreId(other.store_id())).first;
+      partner->second += sign;
+      if (partner->second == 0) store.partners.erase(partner);
+    }
   }
-  led_count_ += region.HasLeader();
-  if (known.past.IsHot()) hot_.insert(region.id());
+  if (region.HasLeader()) led_count_ += sign;
+  const std::hash<std::string> hash;
+  border_sum_ += sign * (hash(region.start()) - hash(region.end()));
+  const auto keyspace = rings_.empty() ? std::nullopt : KeyspaceAt(region.start());
+  const auto ring = keyspace.has_value() ? rings_.find(*keyspace) : rings_.end();
+  if (ring == rings_.end()) return;
+  ring->second.Count(region, sign);
+  // The regions of a deleted keyspace are merged away.
+  if (ring->second.regions().size() == 0) rings_.erase(ring);
 }
 
-void RegionTree::TakeFromStores(const Known& known) {
+void RegionTree::CountReport(const Known& known, int sign) {
   const RegionInfo& region = *known.region;
+  const auto count_in = [&](absl::btree_set<RegionId>& set) {
+    if (sign > 0) set.insert(region.id());
+    if (sign < 0) set.erase(region.id());
+  };
+  const int64_t bytes = sign * static_cast<int64_t>(region.approximate_bytes);
   for (const metapb::Peer& peer : region.meta.peers()) {
     StoreRegions& store = stores_[StoreId(peer.store_id())];
-    const bool leads = region.HasLeader() && peer.id() == region.leader.id();
-    (leads ? store.led : store.followed).Erase(region.id());
-    store.bytes -= region.approximate_bytes;
-    if (!leads) continue;
-    store.led_bytes -= region.approximate_bytes;
-    store.flow -= known.past.flow;
+    store.bytes += bytes;
+    const bool lags = !region.HasLeader() || region.IsPending(PeerId(peer.id())) ||
+                      region.IsDown(PeerId(peer.id()));
+    if (lags && peer.role() == metapb::Learner) store.arriving += bytes;
+    if (lags && peer.role() != metapb::Learner) count_in(store.lagging);
+    if (!region.HasLeader() || peer.id() != region.leader.id()) continue;
+    store.led_bytes += bytes;
+    if (sign > 0) store.flow += known.past.flow;
+    if (sign < 0) store.flow -= known.past.flow;
   }
-  led_count_ -= region.HasLeader();
-  hot_.erase(region.id());
+  if (known.past.IsHot()) count_in(hot_);
+}
+
+void RegionTree::CountMoves(const RegionInfo& before, const RegionInfo& after) {
+  const auto bytes = static_cast<int64_t>(after.approximate_bytes);
+  for (const metapb::Peer& peer : after.meta.peers()) {
+    const StoreId store(peer.store_id());
+    if (before.PeerOn(store) == nullptr) stores_[store].gained += bytes;
+  }
+  for (const metapb::Peer& peer : before.meta.peers()) {
+    const StoreId store(peer.store_id());
+    if (after.PeerOn(store) == nullptr) stores_[store].given += bytes;
+  }
 }
 
 }  // namespace flotilla::pd

@@ -7,6 +7,8 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -20,41 +22,10 @@
 #include "common/base/key_range.h"
 #include "pd/cluster/region_info.h"
 #include "pd/cluster/region_past.h"
+#include "pd/cluster/region_set.h"
+#include "pd/cluster/ring_census.h"
 
 namespace flotilla::pd {
-
-// A set of regions from which any one can be picked at once: how schedulers find a region of a
-// store among a million.
-//
-// The order is that of the changes, not of a hash: the same changes lead to the same choices.
-class RegionSet {
- public:
-  // Nothing changes when it is there already.
-  void Insert(RegionId region) {
-    const auto place = static_cast<uint32_t>(regions_.size());
-    if (places_.emplace(region, place).second) regions_.push_back(region);
-  }
-  // The last one takes its place. Nothing changes when it is not there.
-  void Erase(RegionId region) {
-    const auto it = places_.find(region);
-    if (it == places_.end()) return;
-    const size_t place = it->second;
-    places_.erase(it);
-    const RegionId last = regions_.back();
-    regions_.pop_back();
-    if (last == region) return;
-    regions_[place] = last;
-    places_[last] = static_cast<uint32_t>(place);
-  }
-
-  size_t size() const { return regions_.size(); }
-  // REQUIRES: i < size().
-  RegionId at(size_t i) const { return regions_[i]; }
-
- private:
-  std::vector<RegionId> regions_;
-  absl::flat_hash_map<RegionId, uint32_t> places_;
-};
 
 // What lies on one store.
 struct StoreRegions {
@@ -66,6 +37,15 @@ struct StoreRegions {
   // The size and the traffic of the regions that the store leads.
   uint64_t led_bytes = 0;
   Flow flow;
+  // The regions whose voter here is down or far behind, or whose leader has not reported.
+  absl::btree_set<RegionId> lagging;
+  // All bytes that moves have brought and taken in this leadership. Of those brought, `arriving`
+  // may not be on the disk yet.
+  int64_t gained = 0;
+  int64_t given = 0;
+  int64_t arriving = 0;
+  // How many regions have voters both here and on each partner.
+  absl::flat_hash_map<StoreId, int> partners;
 };
 
 class RegionTree {
@@ -105,6 +85,10 @@ class RegionTree {
   const StoreRegions& On(StoreId store) const;
   // Regions that have been busy for a while, by id.
   const absl::btree_set<RegionId>& hot() const { return hot_; }
+  // Whether the regions cover all keys.
+  bool IsComplete() const { return size() > 0 && border_sum_ == 0; }
+  // The first call counts the ring's regions. From then on, each change updates the census.
+  const RingCensus& CensusOf(const HashRing& ring) const;
 
  private:
   struct Known {
@@ -119,15 +103,20 @@ class RegionTree {
   RegionPast Erase(const RegionPtr& region);
   // Applies a report that changes neither range, peers nor leader.
   void Refresh(RegionPtr region);
-  void AddToStores(const Known& known);
-  void TakeFromStores(const Known& known);
+  // These add the region to the figures if `sign` is 1, and take it out if it is -1.
+  void CountPlacement(const RegionInfo& region, int sign);
+  void CountReport(const Known& known, int sign);
+  void CountMoves(const RegionInfo& before, const RegionInfo& after);
 
-  absl::btree_map<std::string, RegionPtr> by_start_;
-  absl::btree_map<RegionId, Known> by_id_;
-  absl::btree_map<StoreId, StoreRegions> stores_;
+  absl::btree_map<std::string, const Known*> by_start_;
+  absl::btree_map<RegionId, std::unique_ptr<Known>> by_id_;
+  absl::flat_hash_map<StoreId, StoreRegions> stores_;
+  mutable std::map<KeyspaceId, RingCensus> rings_;
   absl::btree_set<RegionId> hot_;
   const StoreRegions none_ = {};
   size_t led_count_ = 0;
+  // The hashes of all starts minus those of all ends. They cancel out unless there is a gap.
+  size_t border_sum_ = 0;
 };
 
 }  // namespace flotilla::pd

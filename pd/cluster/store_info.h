@@ -72,12 +72,21 @@ inline steering::v1::StoreSettings ToProto(uint64_t store, const StoreSettings& 
   return settings;
 }
 
+// The bytes that moves had brought to a store and taken from it at some time (StoreRegions).
+struct MovedBytes {
+  int64_t gained = 0;
+  int64_t given = 0;
+};
+
 struct StoreInfo {
   metapb::Store meta;
   StoreSettings settings;
   // Those that count, made of both.
   Labels labels;
   pdpb::StoreStats stats;
+  // As of the last heartbeat, and of the one before. Only the latter are sure to show in `stats`.
+  MovedBytes reported;
+  MovedBytes measured;
   // Received in this leadership; none until the store's first heartbeat.
   std::optional<env::Instant> last_heartbeat;
   int64_t last_heartbeat_wall_ms = 0;
@@ -100,8 +109,11 @@ struct StoreInfo {
   StoreId id() const { return StoreId(meta.id()); }
   // Empty: it has none of that name.
   std::string_view Label(const std::string& name) const {
-    const auto it = labels.find(name);
-    return it == labels.end() ? std::string_view() : std::string_view(it->second);
+    // Among a few labels, this is faster than a search.
+    for (const auto& [key, value] : labels) {
+      if (key == name) return value;
+    }
+    return {};
   }
 
   env::Duration SilentFor(env::Instant now) const {
