@@ -23,7 +23,8 @@ inline std::optional<Release> FirstReleaseWith(std::string_view option) {
       {"gc.automatic", features::kGc},
       {"gc.retention", features::kGc},
       {"gc.", features::kGcYielding},
-      {"schedule.own-store-", features::kOwnStoreLimits}};
+      {"schedule.own-store-", features::kOwnStoreLimits},
+      {"schedule.store-partners", features::kStorePartners}};
   for (const auto& [prefix, feature] : kAdded) {
     if (option.starts_with(prefix)) return feature.release;
   }

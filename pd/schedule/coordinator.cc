@@ -14,13 +14,11 @@
 namespace flotilla::pd {
 namespace {
 
-constexpr env::Duration kBurialInterval = std::chrono::seconds(2);
+constexpr env::Duration kReviewInterval = std::chrono::seconds(2);
 // Well below the 10 s that a store waits for it.
 constexpr env::Duration kAcknowledgeInterval = std::chrono::seconds(1);
-// One scheduler makes at most this many decisions in a tick, unless it moves leaders in bulk.
+// A scheduler that makes one operator at a time is asked so often, unless it moves leaders in bulk.
 constexpr size_t kMaxDecisions = 8;
-// Moves of nearly empty regions have a limit of their own.
-constexpr size_t kMaxEmptyMoves = 16;
 // A decision about leaders ranks all stores; with thousands of them there are fewer in a tick.
 constexpr size_t kMaxStoresRanked = 100'000;
 constexpr char kNoRoom[] = "the limit of concurrent operators of its kind is reached";
@@ -133,7 +131,7 @@ void Coordinator::Tick() {
   // Ids are not kept for operators to come.
   if (!ids_wanted_) peer_ids_->Clear();
   Remind();
-  BuryStoresIfDue();
+  ReviewStoresIfDue();
   AcknowledgeReportsIfDue();
   splits_.Answer(*parts_.cluster, now_);
   MutexLock lock(survey_mutex_);
@@ -175,9 +173,14 @@ void Coordinator::LookAtEach(
     const std::vector<RegionPtr>& regions,
     absl::FunctionRef<void(const ScheduleView&, const RegionInfo&)> look) const {
   constexpr size_t kRegionsPerLook = 1024;
+  const std::shared_ptr<const Directives> directives = parts_.directives->Get();
+  const Influence no_influence;
+  const SplitBoundaries no_borders;
+  const auto is_busy = [](RegionId) { return false; };
   for (size_t next = 0; next < regions.size();) {
     const size_t end = std::min(next + kRegionsPerLook, regions.size());
-    Look([&](const ScheduleView& view) {
+    parts_.cluster->WithView([&](const ClusterView& cluster) {
+      const ScheduleView view{cluster, *directives, no_influence, no_borders, is_busy};
       while (next < end) look(view, *regions[next++]);
     });
   }
@@ -241,23 +244,36 @@ void Coordinator::ContinueSurvey() {
 }
 
 void Coordinator::Patrol() {
-  found_.clear();
+  Findings found;
   const RegionId before = patrolled_;
   const size_t limit = directives_->config.patrol_batch;
   const std::vector<RegionPtr> to_cut = splits_.RegionsToCut(*parts_.cluster, limit);
   absl::btree_set<StoreId> lost;
   splits_.WithKeys([&](const SplitBoundaries& borders, const SplitBoundaries& asked_for) {
     parts_.cluster->WithView([&](const ClusterView& cluster) {
-      influence_ = parts_.operators->Remaining(cluster);
+      found.influence = parts_.operators->RemainingWithBudgets(cluster);
       const auto is_busy = [&](RegionId id) { return IsLeftAlone(cluster, *directives_, id); };
-      const ScheduleView view{cluster, *directives_, influence_, borders, is_busy};
-      for (const RegionPtr& region : to_cut) CheckRegion({view, asked_for}, *region);
+      const ScheduleView view{cluster, *directives_, found.influence, borders, is_busy};
+      const auto check = [&](const RegionInfo& region) {
+        return CheckRegion({view, asked_for}, region, found);
+      };
+      repairs_.FollowStores(view);
+      const bool is_served = directives_->SwitchOf("replica-checker", true).IsOn(wall_ms_);
+      if (is_served) repairs_.Serve(view, check);
+      for (const RegionPtr& region : to_cut) check(*region);
       const std::vector<RegionPtr> batch = cluster.regions.NextById(patrolled_, limit);
       // The end of the walk: from the beginning next time.
       patrolled_ = batch.size() < limit ? RegionId() : batch.back()->id();
-      for (const RegionPtr& region : batch) CheckRegion({view, asked_for}, *region);
+      for (const RegionPtr& region : batch) {
+        const bool is_queued = is_served && repairs_.Contains(region->id());
+        if (is_queued || check(*region) == RepairQueue::Outcome::kWaits)
+          repairs_.Add(view, *region);
+      }
       for (const auto& [id, store] : cluster.stores) {
-        if (store.IsLost(cluster.now)) lost.insert(id);
+        // Copies to a silent store would keep their senders from serving others.
+        const bool is_silent =
+            store.IsDisconnected(cluster.now) && !store.IsReachedByPeers(cluster.now);
+        if (is_silent || store.IsLost(cluster.now)) lost.insert(id);
       }
     });
   });
@@ -265,7 +281,7 @@ void Coordinator::Patrol() {
   if (patrolled_ == RegionId()) {
     for (const Checker& checker : AllCheckers()) log_.OnRound(checker.name);
   }
-  for (auto& [op, checker] : found_) {
+  for (auto& [op, checker] : found.operators) {
     if (!FillPeerIds(op)) {
       // The next round begins here again.
       patrolled_ = before;
@@ -281,34 +297,40 @@ void Coordinator::Patrol() {
   }
 }
 
-void Coordinator::CheckRegion(const CheckView& view, const RegionInfo& region) {
+RepairQueue::Outcome Coordinator::CheckRegion(const CheckView& view, const RegionInfo& region,
+                                              Findings& found) {
+  using Outcome = RepairQueue::Outcome;
   // Leave a running operator alone, unless it is a balance or merge that a lost store holds up.
-  if (parts_.operators->HasOperator(region.id()) &&
-      !(parts_.operators->MayAdd(region.id(), Priority::kHigh) &&
+  if (found.influence.regions.contains(region.id()) &&
+      !(parts_.operators->HasOperator(region.id()) &&
+        parts_.operators->MayAdd(region.id(), Priority::kHigh) &&
         HasLostReplica(view.view, region))) {
-    return;
+    return Outcome::kRunning;
   }
+  Outcome outcome = Outcome::kLeaves;
   for (const Checker& checker : AllCheckers()) {
     if (!directives_->SwitchOf(checker.name, true).IsOn(wall_ms_)) {
       log_.OnNothing(checker.name, "paused");
       continue;
     }
-    if (!parts_.operators->HasRoom(checker.kind)) {
-      log_.OnNothing(checker.name, kNoRoom);
-      continue;
-    }
     Postponed postponed;
     std::optional<Operator> op = checker.check(view, region, &postponed);
+    if (postponed.is_brief) outcome = Outcome::kWaits;
     if (!postponed.blocker.empty()) log_.OnNothing(checker.name, std::move(postponed.blocker));
     if (!op.has_value()) continue;
-    // Such as a drain, which is not a repair: it would waste ids again and again.
-    if (IsLimited(*op) && !parts_.operators->HasRoom(op->kind)) {
-      return log_.OnNothing(checker.name, kNoRoom);
+    size_t& limited = found.limited[static_cast<size_t>(op->kind)];
+    if (!parts_.operators->HasRoom(checker.kind) ||
+        (IsLimited(*op) && limited >= parts_.operators->Room(op->kind))) {
+      log_.OnNothing(checker.name, kNoRoom);
+      if (checker.kind == OperatorKind::kReplica) return Outcome::kWaits;
+      continue;
     }
-    AddInfluence(*op, 0, region, influence_);
-    found_.emplace_back(*std::move(op), checker.name);
-    return;
+    limited += IsLimited(*op);
+    AddPlanned(*op, region, found.influence);
+    found.operators.emplace_back(*std::move(op), checker.name);
+    return Outcome::kBegun;
   }
+  return outcome;
 }
 
 void Coordinator::RunSchedulers() {
@@ -326,28 +348,28 @@ void Coordinator::RunSchedulers() {
 std::vector<Operator> Coordinator::Decide(const Scheduler& scheduler, size_t limit,
                                           std::string* why) {
   std::vector<Operator> found;
-  Look([&](const ScheduleView& view) {
-    Influence influence = view.influence;
-    const auto is_busy = [&](RegionId id) {
-      return influence.regions.contains(id) || view.is_busy(id);
-    };
-    const ScheduleView ahead{view.cluster, view.directives, influence, view.borders, is_busy};
-    const size_t affordable = kMaxStoresRanked / (view.cluster.stores.size() + 1);
-    const size_t max = std::min(limit, std::max(affordable, kMaxDecisions));
-    const size_t max_empty = std::min(kMaxEmptyMoves, std::max(affordable, kMaxDecisions));
-    size_t limited = 0;
-    while (limited < max && found.size() - limited < max_empty) {
-      Decision decision = scheduler.schedule(ahead, random_);
-      if (decision.operators.empty()) {
+  splits_.WithKeys([&](const SplitBoundaries& borders, const SplitBoundaries&) {
+    parts_.cluster->WithView([&](const ClusterView& cluster) {
+      Influence influence = parts_.operators->RemainingWithBudgets(cluster);
+      progress_.AddTo(influence);
+      const auto is_busy = [&](RegionId id) {
+        return influence.regions.contains(id) || IsLeftAlone(cluster, *directives_, id);
+      };
+      ScheduleView view{cluster, *directives_, influence, borders, is_busy, limit};
+      const size_t affordable =
+          scheduler.is_bulk ? kMaxStoresRanked / (cluster.stores.size() + 1) : 0;
+      for (size_t i = 0; i < std::max(affordable, kMaxDecisions) && view.room > 0; ++i) {
+        Decision decision = scheduler.schedule(view, random_);
+        progress_.OnLacking(decision.lacking, now_);
         *why = std::move(decision.why);
-        return;
+        for (Operator& op : decision.operators) {
+          AddPlanned(op, *cluster.regions.Find(op.region_id), influence);
+          view.room -= view.room > 0 && IsLimited(op);
+          found.push_back(std::move(op));
+        }
+        if (!decision.is_partial) return;
       }
-      for (Operator& op : decision.operators) {
-        AddInfluence(op, 0, *view.cluster.regions.Find(op.region_id), influence);
-        limited += IsLimited(op);
-        found.push_back(std::move(op));
-      }
-    }
+    });
   });
   return found;
 }
@@ -359,21 +381,21 @@ bool Coordinator::RunScheduler(const Scheduler& scheduler) {
     return !scheduler.is_bulk;
   }
   std::string why;
-  std::vector<Operator> found =
-      Decide(scheduler, scheduler.is_bulk ? room : std::min(room, kMaxDecisions), &why);
-  bool moves_empties = !found.empty() && std::none_of(found.begin(), found.end(), IsLimited);
+  std::vector<Operator> found = Decide(scheduler, room, &why);
+  bool has_more =
+      found.size() > kMaxDecisions || (!found.empty() && std::ranges::none_of(found, IsLimited));
   for (Operator& op : found) {
     if (!FillPeerIds(op)) return false;
     std::string diagnosis = absl::StrCat("region ", op.region_id.value(), ": ", op.reason);
     if (absl::Status status = parts_.operators->Add(std::move(op)); !status.ok()) {
       why = std::string(status.message());
-      moves_empties = false;
-      break;
+      has_more = false;
+      continue;
     }
     log_.OnOperator(scheduler.name, std::move(diagnosis));
   }
   if (!why.empty()) log_.OnNothing(scheduler.name, std::move(why));
-  if (!scheduler.is_bulk) return !moves_empties;
+  if (!scheduler.is_bulk) return !has_more;
   // With each leader that arrives there may be room for another one.
   return found.empty() && room == directives_->config.limits.leader;
 }
@@ -385,11 +407,14 @@ void Coordinator::Remind() {
   }
 }
 
-void Coordinator::BuryStoresIfDue() {
-  if (now_ - last_burial_ < kBurialInterval) return;
-  last_burial_ = now_;
+void Coordinator::ReviewStoresIfDue() {
+  if (now_ - last_review_ < kReviewInterval) return;
+  last_review_ = now_;
   std::vector<StoreId> stores;
-  parts_.cluster->WithView([&](const ClusterView& view) { stores = StoresToBury(view); });
+  Look([&](const ScheduleView& view) {
+    stores = StoresToBury(view.cluster);
+    log_.SetBacklog({progress_.Describe(view), repairs_.size()});
+  });
   for (const StoreId store : stores) bury_store_(store);
 }
 
@@ -414,9 +439,11 @@ bool Coordinator::FillPeerIds(Operator& op) {
   // A region that a split made got its peers' ids together with its own.
   uint64_t floor = region->id().value();
   for (const metapb::Peer& peer : region->meta.peers()) floor = std::max(floor, peer.id());
-  if (GiveIds(op, [&] { return peer_ids_->TakeAbove(floor); })) return true;
+  const auto next = [&] { return peer_ids_->TakeAbove(floor); };
+  if (GiveIds(op, next)) return true;
+  // The allocator usually has ids at hand.
   RefillPeerIds();
-  return false;
+  return GiveIds(op, next);
 }
 
 void Coordinator::RefillPeerIds() {

@@ -24,6 +24,8 @@
 #include "pd/schedule/checker/checker.h"
 #include "pd/schedule/operator_controller.h"
 #include "pd/schedule/peer_id_pool.h"
+#include "pd/schedule/progress.h"
+#include "pd/schedule/repair_queue.h"
 #include "pd/schedule/scheduler/scheduler.h"
 #include "pd/schedule/split_queue.h"
 
@@ -68,8 +70,22 @@ class ScheduleLog {
     return it == entries_.end() ? Entry() : it->second;
   }
 
+  struct Backlog {
+    Progress::Notes notes;
+    size_t queued_repairs = 0;
+  };
+  void SetBacklog(Backlog backlog) {
+    MutexLock lock(mutex_);
+    backlog_ = std::move(backlog);
+  }
+  Backlog backlog() const {
+    MutexLock lock(mutex_);
+    return backlog_;
+  }
+
  private:
   mutable Mutex mutex_;
+  Backlog backlog_ ABSL_GUARDED_BY(mutex_);
   absl::btree_map<std::string, Entry> entries_ ABSL_GUARDED_BY(mutex_);
 };
 
@@ -101,7 +117,8 @@ class Coordinator {
 
   // Runs `look` with all that decisions are made by, under the locks: it must be short.
   void Look(absl::FunctionRef<void(const ScheduleView&)> look) const;
-  // The same for many regions. It releases the locks in between, so that heartbeats do not wait.
+  // The same for many regions, but without operators and borders. It releases the locks in between,
+  // so that heartbeats do not wait.
   void LookAtEach(const std::vector<RegionPtr>& regions,
                   absl::FunctionRef<void(const ScheduleView&, const RegionInfo&)> look) const;
 
@@ -122,24 +139,34 @@ class Coordinator {
     steering::v1::OperatorPlan plan;
   };
 
+  // What the checkers have found in one tick.
+  struct Findings {
+    // Each has its checker's name.
+    std::vector<std::pair<Operator, std::string_view>> operators;
+    std::array<size_t, kOperatorKinds> limited = {};
+    Influence influence;
+  };
+
   // Look, with the requested split keys that the checkers also need.
   void LookToCheck(absl::FunctionRef<void(const CheckView&)> look) const;
   void FollowDirectives();
   void Patrol();
   // The first thing that a checker finds to do for the region.
-  void CheckRegion(const CheckView& view, const RegionInfo& region);
+  RepairQueue::Outcome CheckRegion(const CheckView& view, const RegionInfo& region,
+                                   Findings& found);
   // Balance and merges leave the region as it is.
   bool IsLeftAlone(const ClusterView& view, const Directives& directives, RegionId id) const;
   void RunSchedulers();
   // Adds as many operators as the scheduler finds and the limits allow. False: run it again at
-  // once, because it waits for peer ids, or moves leaders or nearly empty regions in bulk.
+  // once, because it waits for peer ids, or probably has more to do.
   bool RunScheduler(const Scheduler& scheduler);
   // At most `limit` operators that are limited by kind (IsLimited), and some others, each decided
   // as if those before it were done; `why` there are no more, if that is not the limit.
   std::vector<Operator> Decide(const Scheduler& scheduler, size_t limit, std::string* why);
   void ContinueSurvey() ABSL_EXCLUSIVE_LOCKS_REQUIRED(survey_mutex_);
   void Remind();
-  void BuryStoresIfDue();
+  // Buries the stores that have been emptied, and describes the progress of the others.
+  void ReviewStoresIfDue();
   void AcknowledgeReportsIfDue();
   // False: a step needs a new peer and there is no id yet.
   bool FillPeerIds(Operator& op);
@@ -163,11 +190,11 @@ class Coordinator {
   env::Instant now_;  // The time of the current tick.
   int64_t wall_ms_ = 0;
   RegionId patrolled_;  // The patrol's place.
-  std::vector<std::pair<Operator, std::string_view>> found_;
-  Influence influence_;  // With what was found in this round.
+  RepairQueue repairs_;
+  Progress progress_;
   bool ids_wanted_ = false;
   absl::btree_map<std::string_view, env::Instant> asked_;  // When each scheduler found nothing.
-  env::Instant last_burial_{};
+  env::Instant last_review_{};
   env::Instant last_acknowledgement_{};
 };
 

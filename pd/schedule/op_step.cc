@@ -53,6 +53,11 @@ void FillChangePeer(const metapb::Peer& peer, eraftpb::ConfChangeType type,
 }
 
 absl::Status CheckRolesCanChange(const ChangeRoles& step, const RegionInfo& region) {
+  for (const ChangeRoles::Member& member : step.demote) {
+    if (member.peer.value() == region.leader.id() && !region.IsJoint())
+      return absl::FailedPreconditionError(
+          absl::StrCat("peer ", member.peer.value(), " has become the leader"));
+  }
   for (const auto* members : {&step.promote, &step.demote}) {
     for (const ChangeRoles::Member& member : *members) {
       if (HasPeer(region, member.store, member.peer)) continue;

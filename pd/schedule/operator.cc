@@ -1,6 +1,7 @@
 #include "pd/schedule/operator.h"
 
 #include <algorithm>
+#include <span>
 #include <utility>
 
 namespace flotilla::pd {
@@ -31,11 +32,13 @@ void AddStep(const OpStep& step, const RegionInfo& region, Influence& influence)
   const auto bytes = static_cast<int64_t>(region.approximate_bytes);
   RegionInfluence& own = influence.regions[region.id()];
   if (const auto* add = std::get_if<AddLearner>(&step)) {
+    influence.stores[region.leader_store()].sending += !IsNearlyEmpty(region.approximate_bytes);
     StoreInfluence& store = influence.stores[add->store];
     ++(IsNearlyEmpty(region.approximate_bytes) ? store.adding_empty : store.adding);
     if (region.PeerOn(add->store) != nullptr) return;
     ++store.peers;
     store.bytes += bytes;
+    store.incoming_bytes += bytes;
     own.comes_to.push_back(add->store);
   } else if (const auto* remove = std::get_if<RemovePeer>(&step)) {
     if (region.PeerOn(remove->store) == nullptr) return;
@@ -50,6 +53,26 @@ void AddStep(const OpStep& step, const RegionInfo& region, Influence& influence)
     ++influence.stores[transfer->to].leaders;
     own.leader = transfer->to;
   }
+}
+
+void AddPartners(std::span<const OpStep> steps, const RegionInfo& region, Influence& influence) {
+  absl::btree_set<StoreId> voters;
+  const auto count = [&](int sign) {
+    for (const StoreId store : voters) {
+      for (const StoreId other : voters) {
+        if (other != store) influence.stores[store].partners[other] += sign;
+      }
+    }
+  };
+  for (const metapb::Peer& peer : region.meta.peers()) {
+    if (WillVote(peer)) voters.emplace(peer.store_id());
+  }
+  count(-1);
+  for (const OpStep& step : steps) {
+    for (const StoreId store : TargetsOf(step)) voters.insert(store);
+    if (const auto* remove = std::get_if<RemovePeer>(&step)) voters.erase(remove->store);
+  }
+  count(1);
 }
 
 }  // namespace
@@ -129,7 +152,7 @@ bool GiveIds(Operator& op, absl::FunctionRef<PeerId()> next) {
 void AddInfluence(const Operator& op, size_t step, const RegionInfo& region, Influence& influence) {
   for (size_t i = step; i < op.steps.size(); ++i) AddStep(op.steps[i], region, influence);
   const TransferLeader* const transfer = TransferOf(op);
-  if (transfer == nullptr) return;
+  if (transfer == nullptr) return AddPartners(std::span(op.steps).subspan(step), region, influence);
   ++influence.stores[transfer->from].transfers;
   ++influence.stores[transfer->to].transfers;
 }

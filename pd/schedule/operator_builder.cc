@@ -1,10 +1,12 @@
 #include "pd/schedule/operator_builder.h"
 
 #include <algorithm>
+#include <cmath>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "common/base/status_macros.h"
+#include "pd/schedule/placement/region_fit.h"
 #include "pd/schedule/placement/store_filter.h"
 
 namespace flotilla::pd {
@@ -88,6 +90,32 @@ void AddRoleSteps(const PeerChanges& changes, std::vector<OpStep>& steps) {
   steps.push_back(ChangeRoles{changes.promote, changes.demote});
 }
 
+// Takes out the new voter that is closest to the leader. The two swap last, so that they never both
+// vote in one zone.
+ChangeRoles::Member TakeClosest(const ScheduleView& view, const RegionInfo& region,
+                                Members& members) {
+  const StoreList leader = StoresOf(view, {&region.leader});
+  const auto closest = std::ranges::min_element(members, {}, [&](const ChangeRoles::Member& one) {
+    const StoreInfo* const store = view.Store(one.store);
+    double isolation = 0;
+    for (const PlacementRule& rule : view.directives.rules.At(region.start()))
+      isolation += store == nullptr ? 0 : IsolationFrom(rule, *store, leader);
+    return isolation;
+  });
+  const ChangeRoles::Member taken = *closest;
+  members.erase(closest);
+  return taken;
+}
+
+StoreId BestLeaderAmong(const ScheduleView& view, const Members& members) {
+  const auto rank = [&](const ChangeRoles::Member& one) {
+    const StoreInfo* const store = view.Store(one.store);
+    return store != nullptr && WhyNoLeader(view, *store).empty() ? LeaderScore(view, *store)
+                                                                 : HUGE_VAL;
+  };
+  return std::ranges::min(members, {}, rank).store;
+}
+
 // A merge needs every replica, not a majority.
 absl::Status CheckWell(const RegionInfo& region) {
   const std::string name = absl::StrCat("region ", region.meta.id());
@@ -161,8 +189,9 @@ absl::StatusOr<std::vector<OpStep>> PlanPeers(const ScheduleView& view, const Re
         if (member.store == leader) last.demote.push_back(member);
         return member.store == leader;
       });
+      if (changes.promote.size() > 1) last.promote = {TakeClosest(view, region, changes.promote)};
       AddRoleSteps(changes, steps);
-      steps.push_back(TransferLeader{leader, changes.promote[0].store});
+      steps.push_back(TransferLeader{leader, BestLeaderAmong(view, changes.promote)});
       AddRoleSteps(last, steps);
     } else {
       return absl::FailedPreconditionError(

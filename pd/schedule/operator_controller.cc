@@ -277,7 +277,7 @@ void OperatorController::GiveUpLostTargets(const absl::btree_set<StoreId>& lost)
     const OpStep& step = run.op.steps[run.step];
     for (const StoreId target : TargetsOf(step)) {
       if (!lost.contains(target)) continue;
-      return absl::StrCat("store ", target.value(), " is lost: ", Describe(step));
+      return absl::StrCat("store ", target.value(), " is lost or silent: ", Describe(step));
     }
     return "";
   });
@@ -334,6 +334,13 @@ Influence OperatorController::Remaining(const ClusterView& view) const {
     if (region == nullptr) continue;
     AddInfluence(run.op, run.step, *region, influence);
   }
+  return influence;
+}
+
+Influence OperatorController::RemainingWithBudgets(const ClusterView& view) {
+  Influence influence = Remaining(view);
+  MutexLock lock(mutex_);
+  stores_.AddTo(limits_, view, influence);
   return influence;
 }
 

@@ -102,6 +102,8 @@ class OperatorController {
   size_t running_count() const;
   // What they will still change on the stores.
   Influence Remaining(const ClusterView& view) const;
+  // The same, with what the stores' limits still allow.
+  Influence RemainingWithBudgets(const ClusterView& view);
 
   // The operator under way, or the last one that the region had; nullopt: none is remembered.
   std::optional<OperatorRecord> Status(RegionId region) const;

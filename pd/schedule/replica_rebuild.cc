@@ -67,7 +67,11 @@ std::optional<StoreId> PickOtherStore(const ScheduleView& view, const RegionInfo
     if (std::find(one.peers.begin(), one.peers.end(), &old) == one.peers.end()) continue;
     Peers others = one.peers;
     std::erase(others, &old);
-    return PickStore(view, {region, *one.rule, others});
+    const StoreChoice choice = PickStore(view, {region, *one.rule, StoresOf(view, others)});
+    // An administrator's operator does not wait for the limits of a store.
+    const StoreInfo* const store = choice.store;
+    if (store != nullptr && store->IsServing(view.now()) && !store->IsUnreachable(view.now()))
+      return store->id();
   }
   return std::nullopt;
 }

@@ -121,6 +121,7 @@ absl::Status RingPlanner::ChangeStores(double added_weight, StoreId removed) {
   // What only delays moves does not count.
   for (auto& [id, store] : stores_) {
     store.stats.clear_is_busy();
+    store.measured = {};
     store.stats.clear_sending_snap_count();
     store.stats.clear_receiving_snap_count();
     store.stats.clear_applying_snap_count();
@@ -141,7 +142,7 @@ absl::StatusOr<steering::v1::GetRingPlanResponse> RingPlanner::Plan(StoreId remo
     const RegionPtr region = regions_.Find(id);
     return directives_.IsStill(region->start(), region->end());
   };
-  const ScheduleView view{cluster, directives_, outside_, borders, is_still};
+  const ScheduleView view{cluster, directives_, outside_, borders, is_still, kMaxPlannedRegions};
   int64_t steps_left = max_steps;
   Drain(view, removed, steps_left);
   // The same state gives the same plan.
@@ -179,18 +180,21 @@ void RingPlanner::CarryOut(Operator op) {
   const RegionPtr before = regions_.Find(op.region_id);
   const RegionPtr after = RegionAfter(op, *before);
   CHECK(regions_.Put(after).ok());
-  steering::v1::GetRingPlanResponse::Move move;
-  move.set_region_id(op.region_id.value());
-  for (const metapb::Peer& peer : before->meta.peers()) {
-    if (after->PeerOn(StoreId(peer.store_id())) == nullptr) move.set_from_store(peer.store_id());
+  const auto only_in = [](const RegionInfo& one, const RegionInfo& other) {
+    std::vector<uint64_t> stores;
+    for (const metapb::Peer& peer : one.meta.peers()) {
+      if (other.PeerOn(StoreId(peer.store_id())) == nullptr) stores.push_back(peer.store_id());
+    }
+    return stores;
+  };
+  const std::vector<uint64_t> from = only_in(*before, *after);
+  const std::vector<uint64_t> to = only_in(*after, *before);
+  for (size_t i = 0; i < std::max(from.size(), to.size()); ++i) {
+    steering::v1::GetRingPlanResponse::Move& move = *plan_.add_moves();
+    move.set_region_id(op.region_id.value());
+    move.set_from_store(i < from.size() ? from[i] : 0);
+    move.set_to_store(i < to.size() ? to[i] : 0);
   }
-  for (const metapb::Peer& peer : after->meta.peers()) {
-    if (before->PeerOn(StoreId(peer.store_id())) != nullptr) continue;
-    move.set_to_store(peer.store_id());
-    pdpb::StoreStats& disk = stores_[StoreId(peer.store_id())].stats;
-    disk.set_available(disk.available() - std::min(disk.available(), after->approximate_bytes));
-  }
-  if (move.from_store() != move.to_store()) *plan_.add_moves() = std::move(move);
 }
 
 }  // namespace

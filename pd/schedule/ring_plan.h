@@ -1,8 +1,7 @@
 // What PD would move on a ring if a store joined or was removed: the replica checker and the ring's
 // schedulers run on a copy of the ring, and each of their operators is done at once. Pauses and
 // operators under way are ignored. The schedulers choose at random among equally good regions, so
-// they may later move other regions, in about the same numbers. A replacement may move more: a
-// drain does not wait for a new store that is busy receiving replicas.
+// they may later move other regions, in about the same numbers.
 //
 // Thread-safe; holds the cluster's lock only while it copies.
 #ifndef FLOTILLA_PD_SCHEDULE_RING_PLAN_H_

@@ -23,6 +23,13 @@ void AddPlacementOptions(config::OptionSet& options, ScheduleConfig& config) {
               {"schedule.location-labels",
                "Store labels that describe locations, from the widest to the narrowest, such as "
                "zone, rack, host. Replicas are spread over them."});
+  options.Add(
+      &config.replica.partners,
+      {"schedule.store-partners",
+       "Number of stores with which a store should share regions. With fewer, writes take less CPU "
+       "and two failures rarely stop a region; with more, repairs are faster. 0: any number.",
+       "stores"},
+      {0, 10'000});
   options.Add(&config.store_down_after,
               {"schedule.max-store-down-time",
                "Time without heartbeats after which a store is considered lost and its replicas "
@@ -175,12 +182,17 @@ void AddLimitOptions(config::OptionSet& options, OperatorLimits& limits) {
 
 }  // namespace
 
-uint32_t StoreLimitOf(const std::vector<std::string>& own, StoreId store, uint32_t usual) {
+absl::btree_map<StoreId, uint32_t> OwnLimits(const std::vector<std::string>& own) {
+  absl::btree_map<StoreId, uint32_t> limits;
   for (const std::string& text : own) {
-    const auto limit = ParseOwnLimit(text);
-    if (limit.has_value() && limit->first == store.value()) return limit->second;
+    if (const auto limit = ParseOwnLimit(text))
+      limits.emplace(StoreId(limit->first), limit->second);
   }
-  return usual;
+  return limits;
+}
+
+uint32_t StoreLimitOf(const std::vector<std::string>& own, StoreId store, uint32_t usual) {
+  return OwnLimits(own).emplace(store, usual).first->second;
 }
 
 void AddScheduleOptions(config::OptionSet& options, ScheduleConfig& config) {

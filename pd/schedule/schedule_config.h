@@ -24,6 +24,10 @@ struct ReplicaConfig {
   // New replicas that one store may be receiving at a time, and those of nearly empty regions.
   int max_adding_per_store = 8;
   int max_adding_empty_per_store = 32;
+  // Snapshots that may wait in one store to be sent.
+  int max_sending_per_store = 16;
+  // The number of partners beyond which moves avoid new ones. 0: partners do not matter.
+  uint32_t partners = 4;
   // From the widest to the narrowest.
   std::vector<std::string> location_labels;
 };
@@ -57,11 +61,11 @@ struct MergeConfig {
 };
 
 struct OperatorLimits {
-  size_t replica = 64;
+  size_t replica = 2048;
   // An upper bound; the stores' windows usually allow fewer (TransferWindows).
   size_t leader = 1024;
   size_t split = 64;
-  size_t region = 64;
+  size_t region = 2048;
   size_t merge = 16;
   // Replicas of 64 MiB that a store may get, and lose, in a minute; smaller ones count less.
   uint32_t store_adds = 120;
@@ -110,6 +114,8 @@ struct ScheduleConfig {
   size_t patrol_batch = 256;
 };
 
+// Parses limits such as "4=30".
+absl::btree_map<StoreId, uint32_t> OwnLimits(const std::vector<std::string>& own);
 // The limit of `store`: its own among `own`, else `usual`.
 uint32_t StoreLimitOf(const std::vector<std::string>& own, StoreId store, uint32_t usual);
 

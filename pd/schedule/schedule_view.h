@@ -4,6 +4,8 @@
 #define FLOTILLA_PD_SCHEDULE_SCHEDULE_VIEW_H_
 
 #include <cstdint>
+#include <limits>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -28,9 +30,23 @@ struct StoreInfluence {
   int leaders = 0;
   int peers = 0;
   int64_t bytes = 0;
+  // The part of `bytes` that arrives.
+  int64_t incoming_bytes = 0;
   // Replicas on their way to it, and those of nearly empty regions.
   int adding = 0;
   int adding_empty = 0;
+  // Snapshots that its leaders have yet to send, except those of nearly empty regions.
+  int sending = 0;
+  // What is left of its budgets (StoreLimiter). Dry runs ignore them.
+  double adds_left = std::numeric_limits<double>::infinity();
+  double removals_left = std::numeric_limits<double>::infinity();
+  // It has lately used far less than these limits allow.
+  bool could_take_more = true;
+  bool could_give_more = true;
+  // Arcs have yet to move to it or from it, so its size is not final.
+  bool awaits_ring = false;
+  // The changes of StoreRegions::partners.
+  absl::btree_map<StoreId, int> partners;
   // Leaders on their way to it or from it, and how many there may be (TransferWindows).
   int transfers = 0;
   int transfer_window = kFirstTransferWindow;
@@ -43,7 +59,7 @@ struct RegionInfluence {
   StoreId leader;
 };
 struct Influence {
-  absl::btree_map<StoreId, StoreInfluence> stores;
+  std::map<StoreId, StoreInfluence> stores;
   absl::btree_map<RegionId, RegionInfluence> regions;
 };
 
@@ -57,6 +73,8 @@ struct ScheduleView {
   // Where keyspaces and arcs begin and end: no region reaches over them.
   const SplitBoundaries& borders;
   IsBusy is_busy;
+  // How many operators a scheduler may make in one decision.
+  size_t room = 1;
 
   env::Instant now() const { return cluster.now; }
   const ScheduleConfig& config() const { return directives.config; }
@@ -66,7 +84,7 @@ struct ScheduleView {
     return it == cluster.stores.end() ? nullptr : &it->second;
   }
   const StoreInfluence& InfluenceOn(StoreId id) const {
-    static constexpr StoreInfluence kNone;
+    static const StoreInfluence kNone;
     const auto it = influence.stores.find(id);
     return it == influence.stores.end() ? kNone : it->second;
   }
@@ -74,6 +92,13 @@ struct ScheduleView {
   bool HasTransferRoom(StoreId id) const {
     const StoreInfluence& store = InfluenceOn(id);
     return store.transfers < store.transfer_window;
+  }
+  // Null: the region is in no hashed keyspace.
+  const HashRing* RingOf(const RegionInfo& region) const {
+    const auto keyspace = directives.rings.empty() ? std::nullopt : KeyspaceAt(region.start());
+    const auto it =
+        keyspace.has_value() ? directives.rings.find(*keyspace) : directives.rings.end();
+    return it == directives.rings.end() ? nullptr : &it->second;
   }
   // A border of any kind: regions are not merged over it.
   bool IsBorder(const std::string& key) const {

@@ -92,6 +92,34 @@ void StoreLimiter::Take(const OperatorLimits& limits, const Operator& op, env::I
   }
 }
 
+void StoreLimiter::AddTo(const OperatorLimits& limits, const ClusterView& view,
+                         Influence& influence) {
+  const auto own_adds = OwnLimits(limits.own_store_adds);
+  const auto own_removals = OwnLimits(limits.own_store_removals);
+  for (const auto& [id, info] : view.stores) {
+    const uint32_t adds = own_adds.contains(id) ? own_adds.at(id) : limits.store_adds;
+    const uint32_t removals =
+        own_removals.contains(id) ? own_removals.at(id) : limits.store_removals;
+    MoveBudgets& budgets = stores_[id];
+    StoreInfluence& store = influence.stores[id];
+    store.adds_left = Fill(budgets.adds, adds, view.now);
+    store.removals_left = Fill(budgets.removals, removals, view.now);
+    store.could_give_more = store.removals_left > removals * kSavedMinutes / 2;
+    store.could_take_more = store.adds_left > adds * kSavedMinutes / 2;
+  }
+}
+
+void AddPlanned(const Operator& op, const RegionInfo& region, Influence& influence) {
+  AddInfluence(op, 0, region, influence);
+  for (const OpStep& step : op.steps) {
+    if (const auto* add = std::get_if<AddLearner>(&step)) {
+      influence.stores[add->store].adds_left -= CostOfMove(op);
+    } else if (const RemovePeer* remove = CountedRemoval(op, step)) {
+      influence.stores[remove->store].removals_left -= CostOfMove(op);
+    }
+  }
+}
+
 void TransferWindows::Begin(const Operator& op) {
   const TransferLeader* const transfer = TransferOf(op);
   if (transfer == nullptr) return;

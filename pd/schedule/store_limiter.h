@@ -36,10 +36,15 @@ class StoreLimiter {
   absl::Status Peek(const OperatorLimits& limits, const Operator& op, env::Instant now) const;
   // The operator begins.
   void Take(const OperatorLimits& limits, const Operator& op, env::Instant now);
+  // Adds what is left of each store's budgets.
+  void AddTo(const OperatorLimits& limits, const ClusterView& view, Influence& influence);
 
  private:
   absl::btree_map<StoreId, MoveBudgets> stores_;
 };
+
+// Adds an operator that has not begun: all that it will change, and its cost to the budgets.
+void AddPlanned(const Operator& op, const RegionInfo& region, Influence& influence);
 
 // How many leaders a store may gain and lose at a time: a window that grows with each transfer that
 // ends quickly and halves when one is slow. So leaders move as fast as the stores elect them.

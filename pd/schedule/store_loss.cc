@@ -1,5 +1,6 @@
 #include "pd/schedule/store_loss.h"
 
+#include <algorithm>
 #include <chrono>
 #include <string>
 #include <string_view>
@@ -16,18 +17,6 @@ namespace {
 
 int64_t Seconds(env::Duration duration) {
   return std::chrono::duration_cast<std::chrono::seconds>(duration).count();
-}
-
-// A recovered PD begins without regions (docs/internals/recovery.md). Where one is missing it may
-// have a replica on any store.
-bool KnowsAllRegions(const ClusterView& view) {
-  const std::vector<RegionPtr> regions = view.regions.Scan({}, 0);
-  std::string_view next;
-  for (const RegionPtr& region : regions) {
-    if (region->meta.start_key() != next) return false;
-    next = region->meta.end_key();
-  }
-  return !regions.empty() && next.empty();
 }
 
 using OtherStores = std::vector<const StoreInfo*>;
@@ -55,12 +44,13 @@ absl::Status CheckRoom(const ScheduleView& view, StoreId store, const OtherStore
   for (const StoreInfo* other : others) {
     // The store has not reported its capacity yet.
     if (other->stats.capacity() == 0) return absl::OkStatus();
-    available += other->stats.available();
+    available += static_cast<uint64_t>(std::max(0.0, RoomOn(view, *other, kKeptFree).most));
   }
   const uint64_t bytes = view.cluster.regions.On(store).bytes;
-  if (bytes <= available) return absl::OkStatus();
-  return absl::FailedPreconditionError(absl::StrCat(
-      "store ", store.value(), " has ", bytes, " bytes, and the others have room for ", available));
+  if (bytes <= available || IsNearlyEmpty(bytes)) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      absl::StrCat("store ", store.value(), " has ", bytes, " bytes, and the others have room for ",
+                   available, ", since a tenth of each disk stays free"));
 }
 
 }  // namespace
@@ -121,13 +111,15 @@ absl::Status CheckMayDeclareLost(const ClusterView& view, StoreId store) {
 }
 
 std::vector<StoreId> StoresToBury(const ClusterView& view) {
+  // A recovered PD begins without regions (docs/internals/recovery.md). Where one is missing it may
+  // have a replica on any store.
+  if (!view.regions.IsComplete()) return {};
   std::vector<StoreId> stores;
   for (const auto& [id, store] : view.stores) {
     if (store.meta.state() == metapb::Offline && view.regions.PeerCount(id) == 0) {
       stores.push_back(id);
     }
   }
-  if (!stores.empty() && !KnowsAllRegions(view)) return {};
   return stores;
 }
 

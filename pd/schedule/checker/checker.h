@@ -26,6 +26,8 @@ struct Postponed {
   std::string reason;
   // What the region waits for, with its id. Empty: nothing is postponed.
   std::string blocker;
+  // It only waits for its turn at a busy store.
+  bool is_brief = false;
 };
 
 struct Checker {

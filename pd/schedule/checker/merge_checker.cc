@@ -7,6 +7,7 @@
 #include "common/backup/fence.h"
 #include "pd/schedule/checker/checker.h"
 #include "pd/schedule/operator_builder.h"
+#include "pd/schedule/placement/region_fit.h"
 
 namespace flotilla::pd {
 namespace {
@@ -21,9 +22,30 @@ std::string WhyKept(const ScheduleView& view, const RegionInfo& region, bool is_
   if (is_new && !is_unused) return "was split or merged too recently";
   if (past != nullptr && past->IsHot() && !is_unused) return "is hot";
   if (view.is_busy(region.id())) return "has an operator or the label schedule=deny";
-  if (CheckReplicas(view, region).has_value())
+  if (Postponed repair; CheckReplicas(view, region, &repair).has_value() || repair.is_brief)
     return "does not have the replicas required by the placement rules";
   return "";
+}
+
+double IsolationOf(const ScheduleView& view, const RegionInfo& region) {
+  double isolation = 0;
+  for (const RuleFit& fit : FitRegion(view, region).rules) {
+    const StoreList stores = StoresOf(view, fit.peers);
+    for (const StoreInfo* store : stores) isolation += IsolationFrom(*fit.rule, *store, stores);
+  }
+  return isolation;
+}
+
+// The region's replicas move to the stores of its neighbour, under the conditions of any move.
+bool MayJoin(const ScheduleView& view, const RegionInfo& region, const RegionInfo& neighbour) {
+  for (const metapb::Peer& peer : neighbour.meta.peers()) {
+    const StoreInfo* const store = view.Store(StoreId(peer.store_id()));
+    if (store == nullptr || region.PeerOn(store->id()) != nullptr) continue;
+    if (RoomOn(view, *store, KeptFreeByRepair(region)).least <
+        static_cast<double>(region.approximate_bytes))
+      return false;
+  }
+  return IsolationOf(view, neighbour) >= IsolationOf(view, region);
 }
 
 }  // namespace
@@ -57,6 +79,10 @@ std::optional<Operator> CheckMerge(const ScheduleView& view, const RegionInfo& r
     if (!fits || !backup::FencesAllowMerge(region.meta, neighbour->meta)) continue;
     if (std::string reason = WhyKept(view, *neighbour, is_unused); !reason.empty()) {
       keep(*neighbour, reason);
+      continue;
+    }
+    if (!MayJoin(view, region, *neighbour)) {
+      keep(*neighbour, "is on stores that are nearly full, or closer together");
       continue;
     }
     if (best == nullptr || neighbour->approximate_bytes < best->approximate_bytes) best = neighbour;

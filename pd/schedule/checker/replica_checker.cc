@@ -17,6 +17,8 @@
 namespace flotilla::pd {
 namespace {
 
+constexpr char kNoStore[] = "no store for a replica: ";
+
 // Looks at one region; each step answers the first thing to do, or nothing.
 class RegionRepair {
  public:
@@ -42,19 +44,24 @@ class RegionRepair {
   static metapb::PeerRole RoleOf(const RuleFit& fit) {
     return fit.rule->role() == PlacementRule::LEARNER ? metapb::Learner : metapb::Voter;
   }
-  // Names the repair that the following calls of Pick, Make and Wait are about.
+  // Names the repair that the following calls of Copy, Make and Wait are about.
   void Need(const char* desc, std::string reason) {
     desc_ = desc;
     reason_ = std::move(reason);
   }
-  // If there is no store, the repair waits. `also` is put before the stores' refusals.
-  std::optional<StoreId> Pick(const RuleFit& fit, const Peers& beside,
-                              const std::string& also = "");
+  ReplicaWish WishFor(const RuleFit& fit, const metapb::Peer* old) const;
+  // Whether any store could take it with more than this isolation. That is cheaper than picking
+  // one.
+  bool HasStore(const ReplicaWish& wish, double isolation) const;
+  // Makes a replica instead of `old`, which may be null. The kind kRegion means that it still
+  // serves.
+  std::optional<Operator> Copy(const RuleFit& fit, const metapb::Peer* old, OperatorKind kind);
   std::optional<Operator> Make(OperatorKind kind, const WantedPeers& wanted);
   // Nothing can be done now.
-  std::nullopt_t Wait(const std::string& what) {
-    if (postponed_ != nullptr && !waits_) {
-      *postponed_ = {desc_, reason_, absl::StrCat("region ", region_.meta.id(), ": ", what)};
+  std::nullopt_t Wait(const std::string& what, bool is_brief = false) {
+    if (postponed_ != nullptr && (!waits_ || (is_brief && !postponed_->is_brief))) {
+      *postponed_ = {desc_, reason_, absl::StrCat("region ", region_.meta.id(), ": ", what),
+                     is_brief};
     }
     waits_ = true;
     return std::nullopt;
@@ -102,13 +109,39 @@ std::optional<Operator> RegionRepair::Make(OperatorKind kind, const WantedPeers&
   return MakeOperator(desc_, kind, region_, *std::move(steps), reason_);
 }
 
-std::optional<StoreId> RegionRepair::Pick(const RuleFit& fit, const Peers& beside,
-                                          const std::string& also) {
-  Refusals refusals;
-  const std::optional<StoreId> store =
-      PickStore(view_, {region_, *fit.rule, beside}, postponed_ == nullptr ? nullptr : &refusals);
-  if (!store.has_value()) Wait(absl::StrCat(also, "no store for a replica: ", refusals.ToString()));
-  return store;
+ReplicaWish RegionRepair::WishFor(const RuleFit& fit, const metapb::Peer* old) const {
+  const bool is_gone = old != nullptr && IsGone(view_, region_, *old);
+  return {region_, *fit.rule, StoresOf(view_, Without(fit.peers, old)),
+          is_gone ? view_.Store(StoreId(old->store_id())) : nullptr,
+          is_gone && IsDrained(view_, region_, *old)};
+}
+
+bool RegionRepair::HasStore(const ReplicaWish& wish, double isolation) const {
+  return std::ranges::any_of(view_.cluster.stores, [&](const auto& entry) {
+    const StoreInfo& store = entry.second;
+    return IsolationFrom(wish.rule, store, wish.beside) > isolation &&
+           WhyNotThere(wish, store).empty() &&
+           !WhyNoReplica(view_, store, region_.approximate_bytes, KeptFreeByRepair(region_))
+                .Lasts();
+  });
+}
+
+std::optional<Operator> RegionRepair::Copy(const RuleFit& fit, const metapb::Peer* old,
+                                           OperatorKind kind) {
+  const StoreId from(old == nullptr ? 0 : old->store_id());
+  if (!CanSend(view_, region_))
+    return Wait("its leader's store is sending the maximum number of snapshots", /*is_brief=*/true);
+  if (kind == OperatorKind::kRegion && view_.InfluenceOn(from).removals_left <= 0) {
+    return Wait(absl::StrCat("store ", from.value(),
+                             " has reached its limit of replicas removed per minute"),
+                /*is_brief=*/true);
+  }
+  const StoreChoice choice = PickStore(view_, WishFor(fit, old));
+  if (!choice.is_ready) return Wait(kNoStore + choice.refusals.ToString(), choice.store != nullptr);
+  WantedPeers wanted = PeersOf(region_);
+  wanted.erase(from);
+  wanted[choice.store->id()] = RoleOf(fit);
+  return Make(kind, wanted);
 }
 
 std::optional<Operator> RegionRepair::FixRole(const RuleFit& fit) {
@@ -118,7 +151,7 @@ std::optional<Operator> RegionRepair::FixRole(const RuleFit& fit) {
     Need(promotes ? "promote-learner" : "demote-voter",
          "its role differs from the placement rules");
     if (promotes && region_.IsPending(PeerId(peer->id()))) {
-      return Wait(absl::StrCat("learner ", peer->id(), " is catching up"));
+      return Wait(absl::StrCat("learner ", peer->id(), " is catching up"), /*is_brief=*/true);
     }
     WantedPeers wanted = PeersOf(region_);
     wanted[StoreId(peer->store_id())] = RoleOf(fit);
@@ -137,32 +170,22 @@ std::optional<Operator> RegionRepair::Complete(const RuleFit& fit) {
   if (fit.peers.size() >= fit.rule->count()) return std::nullopt;
   Need("make-up-replica",
        absl::StrCat("it has ", fit.peers.size(), " of ", fit.rule->count(), " replicas"));
-  const std::optional<StoreId> store = Pick(fit, fit.peers);
-  if (!store.has_value()) return std::nullopt;
-  WantedPeers wanted = PeersOf(region_);
-  wanted[*store] = RoleOf(fit);
-  return Make(OperatorKind::kReplica, wanted);
+  return Copy(fit, nullptr, OperatorKind::kReplica);
 }
 
 std::optional<Operator> RegionRepair::ReplaceGone(const RuleFit& fit) {
-  const metapb::Peer* gone = nullptr;
-  for (const metapb::Peer* peer : fit.peers) {
-    // A draining replica still serves: lost replicas come first.
-    if (!IsGone(view_, region_, *peer)) continue;
-    if (gone == nullptr || IsDrained(view_, region_, *gone)) gone = peer;
+  // A draining replica still serves: lost replicas come first, and have their own limit.
+  for (const bool drains : {false, true}) {
+    if (drains && GetsVoter(fit)) break;
+    for (const metapb::Peer* peer : fit.peers) {
+      if (!IsGone(view_, region_, *peer) || IsDrained(view_, region_, *peer) != drains) continue;
+      Need(drains ? "drain-replica" : "replace-lost-replica",
+           absl::StrCat("store ", peer->store_id(), drains ? " is being removed" : " is lost"));
+      if (auto op = Copy(fit, peer, drains ? OperatorKind::kRegion : OperatorKind::kReplica))
+        return op;
+    }
   }
-  if (gone == nullptr) return std::nullopt;
-  const bool drains = IsDrained(view_, region_, *gone);
-  if (drains && GetsVoter(fit)) return std::nullopt;
-  Need(drains ? "drain-replica" : "replace-lost-replica",
-       absl::StrCat("store ", gone->store_id(), drains ? " is being removed" : " is lost"));
-  const std::optional<StoreId> store = Pick(fit, Without(fit.peers, gone));
-  if (!store.has_value()) return std::nullopt;
-  WantedPeers wanted = PeersOf(region_);
-  wanted.erase(StoreId(gone->store_id()));
-  wanted[*store] = RoleOf(fit);
-  // Replicas on draining stores are healthy: moving them must not delay repairs.
-  return Make(drains ? OperatorKind::kRegion : OperatorKind::kReplica, wanted);
+  return std::nullopt;
 }
 
 void RegionRepair::AwaitFailedStore(const RuleFit& fit) {
@@ -174,7 +197,9 @@ void RegionRepair::AwaitFailedStore(const RuleFit& fit) {
     const std::string wait =
         absl::StrCat("PD waits for the store to return for ",
                      config::FormatDuration(store->down_after), " (schedule.max-store-down-time)");
-    if (Pick(fit, Without(fit.peers, peer), wait + "; ").has_value()) Wait(wait);
+    const ReplicaWish wish = WishFor(fit, peer);
+    Wait(HasStore(wish, -1) ? wait
+                            : wait + "; " + kNoStore + PickStore(view_, wish).refusals.ToString());
   }
 }
 
@@ -215,32 +240,30 @@ std::optional<Operator> RegionRepair::FixLeader() {
 
 std::optional<Operator> RegionRepair::KeepApart(const RuleFit& fit) {
   if (fit.rule->location_labels().empty() || fit.peers.size() < 2) return std::nullopt;
-  const metapb::Peer* closest = nullptr;
-  double min_isolation = 0;
+  struct Close {
+    double isolation;
+    bool leads;
+    double emptiness;
+    const metapb::Peer* peer;
+  };
+  std::vector<Close> close;
   for (const metapb::Peer* peer : fit.peers) {
     const StoreInfo* const store = view_.Store(StoreId(peer->store_id()));
     if (store == nullptr) return std::nullopt;
-    const double isolation = IsolationFrom(view_, *fit.rule, *store, Without(fit.peers, peer));
-    // If two replicas are equally close to the others, move the one that does not lead.
-    const bool better = closest == nullptr || isolation < min_isolation ||
-                        (isolation == min_isolation && closest->id() == region_.leader.id());
-    if (!better) continue;
-    closest = peer;
-    min_isolation = isolation;
+    const Peers others = Without(fit.peers, peer);
+    const double isolation = IsolationFrom(*fit.rule, *store, StoresOf(view_, others));
+    if (isolation < MaxIsolation(*fit.rule, others))
+      close.push_back(
+          {isolation, peer->id() == region_.leader.id(), -RegionScore(view_, *store), peer});
   }
-  const Peers others = Without(fit.peers, closest);
   // Nearly all regions: no need to look through the stores.
-  if (min_isolation >= MaxIsolation(*fit.rule, others)) return std::nullopt;
-  const std::optional<StoreId> store = PickStore(view_, {region_, *fit.rule, others});
-  if (!store.has_value() ||
-      IsolationFrom(view_, *fit.rule, *view_.Store(*store), others) <= min_isolation) {
-    return std::nullopt;
-  }
-  WantedPeers wanted = PeersOf(region_);
-  wanted.erase(StoreId(closest->store_id()));
-  wanted[*store] = closest->role();
+  if (close.empty()) return std::nullopt;
+  const Close closest = std::ranges::min(close, {}, [](const Close& one) {
+    return std::tie(one.isolation, one.emptiness, one.leads);
+  });
+  if (!HasStore(WishFor(fit, closest.peer), closest.isolation)) return std::nullopt;
   Need("spread-replicas", "its replicas can be spread further apart");
-  return Make(OperatorKind::kRegion, wanted);
+  return Copy(fit, closest.peer, OperatorKind::kRegion);
 }
 
 }  // namespace

@@ -49,7 +49,8 @@ auto RankOf(const ScheduleView& view, const RegionInfo& region, const PlacementR
   const bool wants_voter = rule.role() != PlacementRule::LEARNER;
   const StoreInfo* const store = view.Store(StoreId(peer.store_id()));
   const bool leads = peer.id() == region.leader.id();
-  const double isolation = store == nullptr ? 0 : IsolationFrom(view, rule, *store, chosen);
+  const double isolation =
+      store == nullptr ? 0 : IsolationFrom(rule, *store, StoresOf(view, chosen));
   const double fullness = store == nullptr ? 0 : RegionScore(view, *store);
   const bool leads_unasked = leads && rule.role() == PlacementRule::FOLLOWER;
   // If there are too many replicas, this keeps the healthiest ones.
@@ -74,7 +75,7 @@ void AddViolations(const ScheduleView& view, const RuleFit& fit, std::vector<std
   Peers before;
   for (const metapb::Peer* peer : fit.peers) {
     const StoreInfo* const store = view.Store(StoreId(peer->store_id()));
-    if (store != nullptr && SharesIsolation(view, rule, *store, before)) {
+    if (store != nullptr && SharesIsolation(rule, *store, StoresOf(view, before))) {
       found.push_back(absl::StrCat("with a replica on store ", peer->store_id(),
                                    " that shares its ", rule.isolation_level(),
                                    " with another, against ", name));
@@ -85,13 +86,18 @@ void AddViolations(const ScheduleView& view, const RuleFit& fit, std::vector<std
 
 }  // namespace
 
-double IsolationFrom(const ScheduleView& view, const PlacementRule& rule, const StoreInfo& store,
-                     const Peers& others) {
-  double isolation = 0;
-  for (const metapb::Peer* other : others) {
-    const StoreInfo* const beside = view.Store(StoreId(other->store_id()));
-    if (beside != nullptr) isolation += WorthOf(rule, SharedLevels(rule, store, *beside));
+StoreList StoresOf(const ScheduleView& view, const Peers& peers) {
+  StoreList stores;
+  for (const metapb::Peer* peer : peers) {
+    if (const StoreInfo* store = view.Store(StoreId(peer->store_id()))) stores.push_back(store);
   }
+  return stores;
+}
+
+double IsolationFrom(const PlacementRule& rule, const StoreInfo& store, const StoreList& others) {
+  double isolation = 0;
+  for (const StoreInfo* other : others)
+    isolation += WorthOf(rule, SharedLevels(rule, store, *other));
   return isolation;
 }
 
@@ -99,14 +105,12 @@ double MaxIsolation(const PlacementRule& rule, const Peers& others) {
   return static_cast<double>(others.size()) * WorthOf(rule, 0);
 }
 
-bool SharesIsolation(const ScheduleView& view, const PlacementRule& rule, const StoreInfo& store,
-                     const Peers& others) {
+bool SharesIsolation(const PlacementRule& rule, const StoreInfo& store, const StoreList& others) {
   if (rule.isolation_level().empty()) return false;
   const auto& labels = rule.location_labels();
   const auto level = std::find(labels.begin(), labels.end(), rule.isolation_level());
-  return std::any_of(others.begin(), others.end(), [&](const metapb::Peer* other) {
-    const StoreInfo* const beside = view.Store(StoreId(other->store_id()));
-    return beside != nullptr && SharedLevels(rule, store, *beside) > level - labels.begin();
+  return std::any_of(others.begin(), others.end(), [&](const StoreInfo* other) {
+    return SharedLevels(rule, store, *other) > level - labels.begin();
   });
 }
 
@@ -117,7 +121,14 @@ bool HasWantedRole(const PlacementRule& rule, const metapb::Peer& peer) {
 RegionFit FitRegion(const ScheduleView& view, const RegionInfo& region) {
   RegionFit fit;
   for (const metapb::Peer& peer : region.meta.peers()) fit.orphans.push_back(&peer);
-  for (const PlacementRule* its_rule : InOrderOfChoice(view.directives.rules.At(region.start()))) {
+  const RuleList& rules = view.directives.rules.At(region.start());
+  // Nearly all regions leave no choice.
+  if (rules.size() == 1 && rules[0].constraints().empty() &&
+      fit.orphans.size() <= rules[0].count()) {
+    fit.rules.push_back({rules.data(), std::exchange(fit.orphans, {})});
+    return fit;
+  }
+  for (const PlacementRule* its_rule : InOrderOfChoice(rules)) {
     const PlacementRule& rule = *its_rule;
     RuleFit chosen{&rule, {}};
     while (chosen.peers.size() < rule.count()) {

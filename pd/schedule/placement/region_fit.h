@@ -8,11 +8,16 @@
 #include <string>
 #include <vector>
 
+#include "absl/container/inlined_vector.h"
 #include "pd/schedule/schedule_view.h"
 
 namespace flotilla::pd {
 
 using Peers = std::vector<const metapb::Peer*>;
+using StoreList = absl::InlinedVector<const StoreInfo*, 4>;
+
+// Unknown stores are left out.
+StoreList StoresOf(const ScheduleView& view, const Peers& peers);
 
 struct RuleFit {
   const PlacementRule* rule = nullptr;
@@ -39,15 +44,13 @@ bool HasWantedRole(const PlacementRule& rule, const metapb::Peer& peer);
 
 // Scores how well a replica on `store` is isolated from `others` by the rule's location labels. A
 // difference in a wider label counts far more. 0: there are no others, or no labels.
-double IsolationFrom(const ScheduleView& view, const PlacementRule& rule, const StoreInfo& store,
-                     const Peers& others);
+double IsolationFrom(const PlacementRule& rule, const StoreInfo& store, const StoreList& others);
 
 // Returns the best possible isolation: that of a store whose widest label differs from all others'.
 double MaxIsolation(const PlacementRule& rule, const Peers& others);
 
 // Does it share the place that the rule wants to itself (isolation_level) with one of `others`?
-bool SharesIsolation(const ScheduleView& view, const PlacementRule& rule, const StoreInfo& store,
-                     const Peers& others);
+bool SharesIsolation(const PlacementRule& rule, const StoreInfo& store, const StoreList& others);
 
 }  // namespace flotilla::pd
 

@@ -1,5 +1,5 @@
-// Chooses the store for a new replica: the emptiest among those that isolate it best from the other
-// replicas. With very many stores, it is one of the emptiest.
+// Chooses the store for a new replica. Rules come first, then isolation, then balance, and then the
+// wish for few partners: the stores with which a store shares regions.
 //
 // Pure.
 #ifndef FLOTILLA_PD_SCHEDULE_PLACEMENT_STORE_CHOICE_H_
@@ -16,16 +16,35 @@ struct ReplicaWish {
   const RegionInfo& region;
   const PlacementRule& rule;
   // The rule's other replicas, from which it is kept apart.
-  const Peers& beside;
+  StoreList beside;
+  // The store whose replica it replaces, if any.
+  const StoreInfo* leaving = nullptr;
+  // That replica still serves. So it can wait for a store that isolates it as well, and that would
+  // not have to pass it on.
+  bool can_wait = false;
 };
 
-// Why this store is not eligible; empty: it is.
-std::string_view WhyNotThere(const ScheduleView& view, const ReplicaWish& wish,
-                             const StoreInfo& store);
+// Why the rules exclude this store; empty: they allow it.
+std::string_view WhyNotThere(const ReplicaWish& wish, const StoreInfo& store);
 
-// nullopt: there is none, and `refusals`, unless null, says why.
-std::optional<StoreId> PickStore(const ScheduleView& view, const ReplicaWish& wish,
-                                 Refusals* refusals = nullptr);
+struct StoreChoice {
+  // The best store. Null: none can take the replica.
+  const StoreInfo* store = nullptr;
+  // It can take the replica now.
+  bool is_ready = false;
+  Refusals refusals;
+};
+StoreChoice PickStore(const ScheduleView& view, const ReplicaWish& wish);
+
+// Whether a store could have more partners than it should.
+bool PartnersMatter(const ScheduleView& view);
+// Both count the operators as done.
+int CountSharedRegions(const ScheduleView& view, StoreId a, StoreId b);
+size_t CountPartners(const ScheduleView& view, StoreId store);
+// How many of `others` would be new partners of `store`, although either has enough. So many `more`
+// stores will still join them.
+int CountExcessPartners(const ScheduleView& view, const StoreInfo& store, const StoreList& others,
+                        size_t more = 0);
 
 }  // namespace flotilla::pd
 

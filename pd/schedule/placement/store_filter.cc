@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cmath>
 
 #include "absl/strings/str_cat.h"
 #include "common/base/bytes.h"
@@ -42,35 +43,55 @@ bool Satisfies(const StoreInfo& store, const steering::v1::LabelConstraint& cons
 
 // With anything on it a store of weight 0 is always the fullest.
 constexpr double kMinWeight = 1e-9;
-constexpr double kAmpleShare = 0.2;
-constexpr double kFullFactor = 10;
-
-double Crowding(const StoreInfo& store) {
-  if (store.stats.capacity() == 0) return 1;
-  const double free_share =
-      static_cast<double>(store.stats.available()) / static_cast<double>(store.stats.capacity());
-  if (free_share >= kAmpleShare) return 1;
-  const double missing = 1 - free_share / kAmpleShare;
-  return 1 + (kFullFactor - 1) * missing * missing;
-}
 
 }  // namespace
 
-std::string_view WhyNoReplica(const ScheduleView& view, const StoreInfo& store,
-                              uint64_t region_bytes) {
-  if (const std::string_view why = WhyNothing(view, store); !why.empty()) return why;
-  if (store.settings.region_weight <= 0) return "of weight 0";
-  if (store.IsFull()) return "full";
-  if (store.stats.is_busy()) return "busy";
+Room RoomOn(const ScheduleView& view, const StoreInfo& store, double kept_free) {
+  if (store.stats.capacity() == 0) return {HUGE_VAL, HUGE_VAL};
+  const StoreRegions& regions = view.cluster.regions.On(store.id());
+  const StoreInfluence& coming = view.InfluenceOn(store.id());
+  const double room = static_cast<double>(store.stats.available()) -
+                      kept_free * static_cast<double>(store.stats.capacity());
+  const int64_t gained = std::max(regions.arriving, regions.gained - store.measured.gained);
+  const int64_t given = regions.given - store.measured.given;
+  return {.least = room - static_cast<double>(gained + coming.incoming_bytes),
+          .most = room + static_cast<double>(given - regions.arriving - coming.bytes)};
+}
+
+bool FillsDisk(const ScheduleView& view, const StoreInfo& store, double share) {
+  return RegionCostOn(view, store.id()) >= share * static_cast<double>(store.stats.capacity());
+}
+
+Obstacle WhyNoReplica(const ScheduleView& view, const StoreInfo& store, uint64_t bytes,
+                      double kept_free) {
+  const env::Instant now = view.now();
+  const std::string_view away = WhyNothing(view, store);
+  if (store.IsLost(now) || store.IsDisconnected(now) || store.settings.cordoned) return {away};
+  if (store.settings.region_weight <= 0) return {"of weight 0"};
+  if (store.IsFull()) return {"full"};
+  const Room room = RoomOn(view, store, kept_free);
+  if (room.most < static_cast<double>(bytes)) return {"nearly full"};
+  // It may be restarting, or not have found this leader of PD yet.
+  if (!away.empty()) return Obstacle::Brief(away);
+  if (room.least < static_cast<double>(bytes)) return Obstacle::Brief("nearly full");
+  if (store.stats.is_busy()) return Obstacle::Brief("busy");
   const uint32_t snapshots = store.stats.sending_snap_count() + store.stats.receiving_snap_count() +
                              store.stats.applying_snap_count();
-  if (snapshots >= kManySnapshots) return "busy with snapshots";
+  if (snapshots >= kManySnapshots) return Obstacle::Brief("busy with snapshots");
   const StoreInfluence& coming = view.InfluenceOn(store.id());
   const ReplicaConfig& limits = view.config().replica;
-  const bool is_enough = IsNearlyEmpty(region_bytes)
+  const bool is_enough = IsNearlyEmpty(bytes)
                              ? coming.adding_empty >= limits.max_adding_empty_per_store
                              : coming.adding >= limits.max_adding_per_store;
-  return is_enough ? "receiving the maximum number of replicas" : "";
+  if (is_enough) return Obstacle::Brief("receiving the maximum number of replicas");
+  return coming.adds_left > 0 ? Obstacle()
+                              : Obstacle::Brief("at the limit of replicas added per minute");
+}
+
+bool CanSend(const ScheduleView& view, const RegionInfo& region) {
+  return IsNearlyEmpty(region.approximate_bytes) ||
+         view.InfluenceOn(region.leader_store()).sending <
+             view.config().replica.max_sending_per_store;
 }
 
 std::string_view WhyNoLeader(const ScheduleView& view, const StoreInfo& store) {
@@ -113,6 +134,13 @@ bool RulesLetLead(const ScheduleView& view, const RegionInfo& region, const Stor
 bool IsGone(const ScheduleView& view, const RegionInfo& region, const metapb::Peer& peer) {
   const StoreInfo* const store = view.Store(StoreId(peer.store_id()));
   if (store == nullptr || store->IsLost(view.now())) return true;
+  // An unfinished copy is not worth waiting for.
+  if (peer.role() == metapb::Learner && store->IsDisconnected(view.now()) &&
+      !store->IsReachedByPeers(view.now()) &&
+      std::ranges::count(view.directives.rules.At(region.start()), PlacementRule::LEARNER,
+                         &PlacementRule::role) == 0) {
+    return true;
+  }
   return std::chrono::seconds(region.DownSeconds(PeerId(peer.id()))) >= store->down_after;
 }
 
@@ -148,17 +176,20 @@ double LeaderScore(const ScheduleView& view, const StoreInfo& store) {
   return leaders * LeaderStep(store);
 }
 
-double RegionStep(const StoreInfo& store, int64_t cost) {
-  return static_cast<double>(cost) * Crowding(store) /
-         std::max(store.settings.region_weight, kMinWeight);
+double RegionCostOn(const ScheduleView& view, StoreId store) {
+  const StoreInfluence& coming = view.InfluenceOn(store);
+  const StoreRegions& regions = view.cluster.regions.On(store);
+  const auto peers = static_cast<int64_t>(regions.led.size() + regions.followed.size());
+  const auto bytes = static_cast<int64_t>(regions.bytes) + coming.bytes;
+  return static_cast<double>(bytes + static_cast<int64_t>(kMiB) * (peers + coming.peers));
+}
+
+double RegionWeight(const StoreInfo& store) {
+  return std::max(store.settings.region_weight, kMinWeight);
 }
 
 double RegionScore(const ScheduleView& view, const StoreInfo& store) {
-  const StoreInfluence& coming = view.InfluenceOn(store.id());
-  const StoreRegions& regions = view.cluster.regions.On(store.id());
-  const auto peers = static_cast<int64_t>(regions.led.size() + regions.followed.size());
-  const auto bytes = static_cast<int64_t>(regions.bytes) + coming.bytes;
-  return RegionStep(store, bytes + static_cast<int64_t>(kMiB) * (peers + coming.peers));
+  return RegionCostOn(view, store.id()) / RegionWeight(store);
 }
 
 }  // namespace flotilla::pd

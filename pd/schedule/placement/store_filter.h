@@ -13,11 +13,48 @@
 
 namespace flotilla::pd {
 
-// Why a store does not get a replica or a leader: the reasons that hold whatever the region is.
+// No move leaves less than this share of a disk free.
+inline constexpr double kKeptFree = 0.1;
 
-// Returns a reason such as "cordoned"; empty if the store may get a replica of that size.
-std::string_view WhyNoReplica(const ScheduleView& view, const StoreInfo& store,
-                              uint64_t region_bytes);
+// Replicas leave a disk with less than this, and balance brings none to one with less than
+// kAmpleFree. The gap keeps them from coming back.
+inline constexpr double kScarceFree = 0.15;
+inline constexpr double kAmpleFree = 0.2;
+
+// Nearly empty regions are repaired even if other files fill most of the disks.
+inline double KeptFreeByRepair(const RegionInfo& region) {
+  return IsNearlyEmpty(region.approximate_bytes) ? 0 : kKeptFree;
+}
+
+// The bytes that a disk can take once the operators are done. PD knows only bounds, because recent
+// moves may or may not show in the store's last report.
+struct Room {
+  double least = 0;
+  double most = 0;
+};
+Room RoomOn(const ScheduleView& view, const StoreInfo& store, double kept_free);
+
+// Whether its replicas take at least this share of its disk. If other files fill the disk instead,
+// moves change little.
+bool FillsDisk(const ScheduleView& view, const StoreInfo& store, double share);
+
+struct Obstacle {
+  static Obstacle Brief(std::string_view why) { return {why, true}; }
+  bool IsNone() const { return why.empty(); }
+  bool Lasts() const { return !IsNone() && !is_brief; }
+
+  // Such as "cordoned".
+  std::string_view why;
+  // It ends by itself, so waiting is better than taking a worse store.
+  bool is_brief = false;
+};
+
+// Whether the store of the region's leader may be asked for another snapshot.
+bool CanSend(const ScheduleView& view, const RegionInfo& region);
+
+// Why a store does not get a replica or a leader: the reasons that hold whatever the region is.
+Obstacle WhyNoReplica(const ScheduleView& view, const StoreInfo& store, uint64_t bytes,
+                      double kept_free);
 std::string_view WhyNoLeader(const ScheduleView& view, const StoreInfo& store);
 
 enum class LeaderRules { kFollow, kIgnore };
@@ -49,12 +86,14 @@ int TroubleOf(const ScheduleView& view, const RegionInfo& region, const metapb::
 // Reasons why stores were skipped, joined to a sentence.
 class Refusals {
  public:
-  void Add(std::string_view reason) { ++stores_[reason]; }
+  void Add(std::string_view reason, size_t stores = 1) {
+    if (stores > 0) stores_[reason] += stores;
+  }
   // "2 stores are cordoned, 1 has a replica already".
   std::string ToString() const;
 
  private:
-  absl::btree_map<std::string_view, int> stores_;
+  absl::btree_map<std::string_view, size_t> stores_;
 };
 
 // How full a store is, in leaders and in data, compared with others: the number by which balancers
@@ -65,11 +104,12 @@ double LeaderScore(const ScheduleView& view, const StoreInfo& store);
 // Returns how much one leader changes that score.
 double LeaderStep(const StoreInfo& store);
 
-// Bytes for a weight of 1. Where a disk has less than a fifth left the same data count for more, up
-// to ten times as much on a full one, so that the others are filled first.
+// The sum of CostOf for the store's replicas.
+double RegionCostOn(const ScheduleView& view, StoreId store);
+// It is always above 0.
+double RegionWeight(const StoreInfo& store);
+// That cost divided by that weight.
 double RegionScore(const ScheduleView& view, const StoreInfo& store);
-// Returns how much a replica of `cost` changes that score.
-double RegionStep(const StoreInfo& store, int64_t cost);
 
 }  // namespace flotilla::pd
 

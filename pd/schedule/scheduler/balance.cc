@@ -5,27 +5,24 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "common/base/check.h"
 #include "pd/schedule/operator_builder.h"
 #include "pd/schedule/placement/store_choice.h"
 #include "pd/schedule/placement/store_filter.h"
+#include "pd/schedule/store_limiter.h"
 
 namespace flotilla::pd {
-namespace {
 
-template <typename Score, typename Step>
-StoreRanking RankStores(const ScheduleView& view, double StoreSettings::*weight_of, Score score_of,
-                        Step step_of) {
+StoreRanking RankByLeaders(const ScheduleView& view) {
   StoreRanking ranking;
   double amount = 0;
   double weight = 0;
   for (const auto& [id, store] : view.cluster.stores) {
     if (!store.IsServing(view.now()) || store.settings.cordoned) continue;
-    const double its_weight = store.settings.*weight_of;
-    const double score = score_of(view, store);
+    const double its_weight = store.settings.leader_weight;
+    const double score = LeaderScore(view, store);
     if (its_weight <= 0 && score <= 0) continue;
     // What has to go is not weighed against what it changes.
-    ranking.stores.push_back({&store, score, its_weight <= 0 ? 0 : step_of(store)});
+    ranking.stores.push_back({&store, score, its_weight <= 0 ? 0 : LeaderStep(store)});
     amount += score * its_weight;
     weight += its_weight;
   }
@@ -33,34 +30,6 @@ StoreRanking RankStores(const ScheduleView& view, double StoreSettings::*weight_
   std::stable_sort(ranking.stores.begin(), ranking.stores.end(),
                    [](const auto& a, const auto& b) { return a.score < b.score; });
   return ranking;
-}
-
-// Balance leaves a tenth of a disk free, or a store that just regained room would fill up at once.
-constexpr uint64_t kFreeShare = 10;
-
-// Does the replica fit on the store beside `kept_free` bytes? Stores do not count the disk's
-// reserve as available.
-bool Fits(const ScheduleView& view, const StoreInfo& store, const RegionInfo& region,
-          uint64_t kept_free) {
-  if (store.stats.capacity() == 0) return true;
-  const int64_t coming = std::max<int64_t>(0, view.InfluenceOn(store.id()).bytes);
-  return store.stats.available() >=
-         kept_free + static_cast<uint64_t>(coming) + region.approximate_bytes;
-}
-
-bool IsIdle(const ScheduleView& view, const RegionInfo& region) {
-  return region.HasLeader() && !region.IsJoint() && !view.is_busy(region.id());
-}
-
-}  // namespace
-
-StoreRanking RankByLeaders(const ScheduleView& view) {
-  return RankStores(view, &StoreSettings::leader_weight, LeaderScore, LeaderStep);
-}
-
-StoreRanking RankByRegions(const ScheduleView& view) {
-  return RankStores(view, &StoreSettings::region_weight, RegionScore,
-                    [](const StoreInfo& store) { return RegionStep(store, kMiB); });
 }
 
 bool StoreRanking::IsEven(double tolerance) const {
@@ -81,6 +50,10 @@ std::string WhyTooEarly(const ScheduleView& view) {
   return absl::StrCat("the leaders of ", led, " of ", total, " regions have reported");
 }
 
+bool IsIdle(const ScheduleView& view, const RegionInfo& region) {
+  return region.HasLeader() && !region.IsJoint() && !view.is_busy(region.id());
+}
+
 bool IsWell(const ScheduleView& view, const RegionInfo& region) {
   return IsIdle(view, region) && region.down_peers.empty() && region.pending_peers.empty();
 }
@@ -89,21 +62,30 @@ bool IsMovable(const ScheduleView& view, const RegionInfo& region, StoreId from)
   const bool leads = region.leader_store() == from;
   if (leads && view.cluster.regions.hot().contains(region.id())) return false;
   const StoreInfo* const store = view.Store(from);
-  const bool is_crowded =
-      store != nullptr && !Fits(view, *store, region, store->stats.capacity() / kFreeShare);
-  if (!(is_crowded ? IsIdle(view, region) : IsWell(view, region))) return false;
-  if (view.directives.rings.empty()) return true;
-  const std::optional<KeyspaceId> keyspace = KeyspaceAt(region.start());
-  return !keyspace.has_value() || !view.directives.rings.contains(*keyspace);
+  const bool is_crowded = store != nullptr && RoomOn(view, *store, kKeptFree).least <
+                                                  static_cast<double>(region.approximate_bytes);
+  return is_crowded ? IsIdle(view, region) : IsWell(view, region);
+}
+
+Lookahead::Lookahead(const ScheduleView& base)
+    : influence_(base.influence),
+      is_busy_([this, &base](RegionId id) {
+        return influence_.regions.contains(id) || base.is_busy(id);
+      }),
+      view_{base.cluster, base.directives, influence_, base.borders, is_busy_, base.room} {}
+
+void Lookahead::Add(Operator op) {
+  AddPlanned(op, *view_.cluster.regions.Find(op.region_id), influence_);
+  if (IsLimited(op) && view_.room > 0) --view_.room;
+  operators_.push_back(std::move(op));
 }
 
 MovableReplica::MovableReplica(const ScheduleView& view, const RegionInfo& region, StoreId from)
-    : view_(view), region_(region), from_(from) {
+    : view_(view) {
   const RegionFit fit = FitRegion(view, region);
   const StoreInfo* const store = view.Store(from);
   const metapb::Peer* const peer = region.PeerOn(from);
   if (!fit.orphans.empty() || store == nullptr || peer == nullptr) return;
-  is_drained_ = store->settings.region_weight <= 0;
   // Moving a voter while another one is missing or still a learner would leave too few for long.
   // Learners that no store can take do not block moves.
   for (const RuleFit& one : fit.rules) {
@@ -115,29 +97,63 @@ MovableReplica::MovableReplica(const ScheduleView& view, const RegionInfo& regio
   }
   for (const RuleFit& one : fit.rules) {
     if (std::find(one.peers.begin(), one.peers.end(), peer) == one.peers.end()) continue;
-    rule_ = one.rule;
-    others_ = one.peers;
-    std::erase(others_, peer);
-    isolation_ = IsolationFrom(view, *rule_, *store, others_);
+    Peers others = one.peers;
+    std::erase(others, peer);
+    wish_.emplace(ReplicaWish{region, *one.rule, StoresOf(view, others), store});
+    isolation_ = IsolationFrom(*one.rule, *store, wish_->beside);
   }
 }
 
+bool MovableReplica::MayGoInCompany(const StoreInfo& store) const {
+  if (wish_->rule.location_labels().empty()) return true;
+  const auto zone_of = [&](const StoreInfo* one) {
+    return one->Label(wish_->rule.location_labels(0));
+  };
+  const std::string_view own = zone_of(wish_->leaving);
+  return zone_of(&store) == own || std::ranges::all_of(others(), [&](const StoreInfo* one) {
+           return zone_of(one) != own && std::ranges::count(others(), zone_of(one), zone_of) == 1;
+         });
+}
+
+void MovableReplica::OnOtherMoved(const StoreInfo& from, const StoreInfo& to) {
+  std::ranges::replace(wish_->beside, &from, &to);
+  isolation_ = IsolationFrom(wish_->rule, *wish_->leaving, others());
+}
+
+bool MovableReplica::MayEnter(const std::string& label, const StoreInfo& store) const {
+  const auto& labels = wish_->rule.location_labels();
+  if (labels.empty() || labels[0] != label) return true;
+  const auto count_beside = [&](const StoreInfo& one) {
+    return std::ranges::count(others(), one.Label(label),
+                              [&](const StoreInfo* other) { return other->Label(label); });
+  };
+  return count_beside(store) <= count_beside(*wish_->leaving);
+}
+
+Obstacle MovableReplica::WhyNot(const StoreInfo& store, double kept_free) const {
+  if (const std::string_view why = WhyNotThere(*wish_, store); !why.empty()) return {why};
+  if (std::ranges::count(others(), &store) > 0 ||
+      IsolationFrom(wish_->rule, store, others()) < isolation_)
+    return {"too close to another replica"};
+  return WhyNoReplica(view_, store, region().approximate_bytes, kept_free);
+}
+
 bool MovableReplica::MayGoTo(const StoreInfo& store) const {
-  CHECK(IsValid());
-  const uint64_t kept_free = is_drained_ ? 0 : store.stats.capacity() / kFreeShare;
-  return Fits(view_, store, region_, kept_free) &&
-         WhyNotThere(view_, {region_, *rule_, others_}, store).empty() &&
-         IsolationFrom(view_, *rule_, store, others_) >= isolation_;
+  return WhyNot(store, KeptFreeByBalance(view_, store)).IsNone() && CanSend(view_, region()) &&
+         view_.InfluenceOn(wish_->leaving->id()).removals_left > 0;
 }
 
 std::optional<Operator> MovableReplica::MoveTo(StoreId to, const char* desc,
                                                std::string reason) const {
-  WantedPeers wanted = PeersOf(region_);
-  wanted[to] = wanted[from_];
-  wanted.erase(from_);
-  absl::StatusOr<std::vector<OpStep>> steps = PlanPeers(view_, region_, wanted);
+  WantedPeers wanted = PeersOf(region());
+  wanted.emplace(to, wanted.extract(wish_->leaving->id()).mapped());
+  absl::StatusOr<std::vector<OpStep>> steps = PlanPeers(view_, region(), wanted);
   if (!steps.ok()) return std::nullopt;
-  return MakeOperator(desc, OperatorKind::kRegion, region_, *std::move(steps), std::move(reason));
+  return MakeOperator(desc, OperatorKind::kRegion, region(), *std::move(steps), std::move(reason));
+}
+
+double KeptFreeByBalance(const ScheduleView& view, const StoreInfo& store) {
+  return FillsDisk(view, store, kKeptFree / 2) ? kAmpleFree : kKeptFree;
 }
 
 }  // namespace flotilla::pd

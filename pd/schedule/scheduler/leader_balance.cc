@@ -1,5 +1,5 @@
-// Spreads leaders over the stores by their weights: one transfer at a time, from a store that leads
-// much to one that leads little. Also scatters one region's leader on request.
+// Spreads leaders over the stores by their weights: from a store that leads much to one that leads
+// little.
 #include <algorithm>
 #include <optional>
 #include <utility>
@@ -13,8 +13,9 @@
 namespace flotilla::pd {
 namespace {
 
-// Try this many stores at each end of the ranking, so that a stuck one does not block the others.
-constexpr size_t kStoresTried = 8;
+// A round tries the stores at each end of the ranking, and random ones, since those may be stuck.
+constexpr size_t kExtremesTried = 4;
+constexpr size_t kStoresTried = 16;
 
 class LeaderBalance {
  public:
@@ -33,6 +34,19 @@ class LeaderBalance {
   std::optional<Operator> BringTo(const RankedStore& to);
 
  private:
+  // Whether it leads enough more (1) or less (-1) than a partner. That is cheaper than sampling.
+  bool DiffersFromPartner(const StoreInfo& store, double sign) const {
+    const double score = LeaderScore(view_, store);
+    return std::ranges::any_of(
+        view_.cluster.regions.On(store.id()).partners, [&](const auto& entry) {
+          const StoreInfo* const other = view_.Store(entry.first);
+          return other != nullptr &&
+                 sign * (score - LeaderScore(view_, *other)) >= Tolerance(store, *other);
+        });
+  }
+  bool MayMove(const RegionInfo& region) const {
+    return IsMovable(view_, region, region.leader_store()) && view_.RingOf(region) == nullptr;
+  }
   std::optional<Operator> Move(const RegionInfo& region, const StoreInfo& from,
                                const StoreInfo& to) const;
 
@@ -54,11 +68,12 @@ std::optional<Operator> LeaderBalance::Move(const RegionInfo& region, const Stor
 }
 
 std::optional<Operator> LeaderBalance::TakeFrom(const RankedStore& from) {
-  if (!view_.HasTransferRoom(from.store->id())) return std::nullopt;
+  if (!view_.HasTransferRoom(from.store->id()) || !DiffersFromPartner(*from.store, 1))
+    return std::nullopt;
   const RegionSet& led = view_.cluster.regions.On(from.store->id()).led;
   for (size_t i = 0; i < view_.config().leader_balance.attempts && led.size() > 0; ++i) {
     const RegionPtr region = view_.cluster.regions.Find(led.at(random_.Uniform(led.size())));
-    if (!IsMovable(view_, *region, from.store->id())) continue;
+    if (!MayMove(*region)) continue;
     const StoreId to = PickNextLeader(view_, *region, {from.store->id()});
     if (to == StoreId()) continue;
     if (auto op = Move(*region, *from.store, *view_.Store(to))) return op;
@@ -67,15 +82,15 @@ std::optional<Operator> LeaderBalance::TakeFrom(const RankedStore& from) {
 }
 
 std::optional<Operator> LeaderBalance::BringTo(const RankedStore& to) {
-  if (!WhyNoLeader(view_, *to.store).empty() || !view_.HasTransferRoom(to.store->id())) {
+  if (!WhyNoLeader(view_, *to.store).empty() || !view_.HasTransferRoom(to.store->id()) ||
+      !DiffersFromPartner(*to.store, -1)) {
     return std::nullopt;
   }
   const RegionSet& followed = view_.cluster.regions.On(to.store->id()).followed;
   for (size_t i = 0; i < view_.config().leader_balance.attempts && followed.size() > 0; ++i) {
     const RegionPtr region =
         view_.cluster.regions.Find(followed.at(random_.Uniform(followed.size())));
-    if (!IsMovable(view_, *region, region->leader_store()) ||
-        !MayLead(view_, *region, *region->PeerOn(to.store->id()))) {
+    if (!MayMove(*region) || !MayLead(view_, *region, *region->PeerOn(to.store->id()))) {
       continue;
     }
     const StoreInfo* const from = view_.Store(region->leader_store());
@@ -92,36 +107,36 @@ Decision BalanceLeaders(const ScheduleView& view, env::Random& random) {
     return Decision::Nothing("schedule.balance-leaders is false");
   }
   if (std::string early = WhyTooEarly(view); !early.empty()) return Decision::Nothing(early);
-  LeaderBalance balance(view, random);
+  Lookahead ahead(view);
+  LeaderBalance balance(ahead.view(), random);
   const std::vector<RankedStore>& stores = balance.ranking().stores;
   if (stores.size() < 2) return Decision::Nothing("fewer than two stores can be balanced");
   if (balance.ranking().IsEven(view.config().leader_balance.tolerance_ratio *
                                balance.ranking().mean)) {
     return Decision::Nothing("the stores are even");
   }
-  for (size_t i = 0; i < std::min(stores.size(), kStoresTried); ++i) {
-    if (auto op = balance.TakeFrom(stores[stores.size() - 1 - i])) {
-      return Decision::Of(*std::move(op));
+  for (const double sign : {1, -1}) {
+    std::vector<RankedStore> tried = stores;
+    if (sign > 0) std::ranges::reverse(tried);
+    if (tried.size() > kStoresTried) {
+      Shuffle(tried.begin() + kExtremesTried, tried.end(), random);
+      tried.resize(kStoresTried);
     }
-    if (auto op = balance.BringTo(stores[i])) return Decision::Of(*std::move(op));
+    while (!tried.empty() && ahead.HasRoom()) {
+      const auto next = std::ranges::max_element(tried, {}, [&](const RankedStore& one) {
+        return sign * LeaderScore(ahead.view(), *one.store);
+      });
+      if (auto op = sign > 0 ? balance.TakeFrom(*next) : balance.BringTo(*next)) {
+        ahead.Add(*std::move(op));
+      } else {
+        tried.erase(next);
+      }
+    }
   }
-  return Decision::Nothing(absl::StrCat("store ", stores.back().store->id().value(),
-                                        " has the most leaders, but no region was found whose "
-                                        "leader can move to a store with fewer"));
-}
-
-Operator ScatterLeader(const ScheduleView& view, const RegionInfo& region) {
-  std::vector<OpStep> steps;
-  const StoreId from = region.leader_store();
-  const StoreInfo* const store = view.Store(from);
-  const StoreId to = PickNextLeader(view, region, {from});
-  // Moving there must leave it with fewer leaders than the present store has now.
-  const bool helps =
-      to != StoreId() && store != nullptr &&
-      LeaderScore(view, *view.Store(to)) + LeaderStep(*view.Store(to)) < LeaderScore(view, *store);
-  if (helps) steps.push_back(TransferLeader{from, to});
-  return MakeOperator("scatter-region", OperatorKind::kLeader, region, std::move(steps),
-                      "asked for");
+  return Decision::Of(ahead.Take(),
+                      absl::StrCat("store ", stores.back().store->id().value(),
+                                   " has the most leaders, but no region was found whose "
+                                   "leader can move to a store with fewer"));
 }
 
 }  // namespace flotilla::pd

@@ -36,6 +36,12 @@ constexpr Scheduler kSchedulers[] = {
      .description = "Balances hot regions, those with the most reads and writes, over the stores.",
      .kind = OperatorKind::kLeader,
      .schedule = &SpreadHotRegions},
+    {.name = "reduce-partners",
+     .description = "Swaps replicas between stores that have more partners than "
+                    "schedule.store-partners. It may copy all data, so it is off until resumed.",
+     .is_usual = false,
+     .kind = OperatorKind::kRegion,
+     .schedule = &ReducePartners},
     {.name = "shuffle-leader",
      .description = "For tests: moves leaders at random.",
      .is_usual = false,

@@ -3,6 +3,8 @@
 #ifndef FLOTILLA_PD_SCHEDULE_SCHEDULER_SCHEDULER_H_
 #define FLOTILLA_PD_SCHEDULE_SCHEDULER_SCHEDULER_H_
 
+#include <map>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -15,12 +17,24 @@
 
 namespace flotilla::pd {
 
+// The bytes that stores lack of their shares: of each ring, and with nullopt of all other regions.
+using Lacking = std::map<std::optional<KeyspaceId>, std::map<StoreId, double>>;
+
 struct Decision {
   std::vector<Operator> operators;
   // Why there are none.
   std::string why;
+  Lacking lacking = {};
+  // The scheduler makes one operator at a time, and may be asked again at once.
+  bool is_partial = false;
 
-  static Decision Of(Operator op) { return {.operators = {std::move(op)}, .why = ""}; }
+  static Decision Of(std::vector<Operator> operators, std::string why_none) {
+    if (!operators.empty()) why_none.clear();
+    return {std::move(operators), std::move(why_none)};
+  }
+  static Decision Of(Operator op) {
+    return {.operators = {std::move(op)}, .why = "", .is_partial = true};
+  }
   static Decision Nothing(std::string why) { return {.operators = {}, .why = std::move(why)}; }
 };
 
@@ -28,13 +42,12 @@ struct Scheduler {
   std::string_view name;
   // What it does, in a sentence.
   std::string_view description;
-  // False: only after it was resumed, for tests.
+  // False: only after it was resumed.
   bool is_usual = true;
   // It is asked while there is room for another operator of this kind.
   OperatorKind kind = OperatorKind::kLeader;
   Decision (*schedule)(const ScheduleView& view, env::Random& random) = nullptr;
-  // It transfers leaders, as many as the stores' windows allow (TransferWindows). Others make a
-  // few operators and pause.
+  // It transfers leaders, as many as the stores' windows allow (TransferWindows).
   bool is_bulk = false;
 };
 
@@ -45,7 +58,6 @@ std::span<const Scheduler> AllSchedulers();
 
 Decision EvictLeaders(const ScheduleView& view, env::Random& random);
 
-// The first moves one replica at a time; the second moves all leaders that a ring needs moved.
 Decision BalanceRings(const ScheduleView& view, env::Random& random);
 Decision BalanceRingLeaders(const ScheduleView& view, env::Random& random);
 
@@ -64,7 +76,15 @@ Decision BalanceLeaders(const ScheduleView& view, env::Random& random);
 // steps when it is there already. Peers stay where they are.
 Operator ScatterLeader(const ScheduleView& view, const RegionInfo& region);
 
+// More regions are scattered in several parts.
+inline constexpr size_t kMaxScattered = 256;
+// Returns an operator for each region, which spreads their replicas or else their leaders. It has
+// no steps if the region is well placed. REQUIRES: they have leaders.
+std::vector<Operator> Scatter(const ScheduleView& view, const std::vector<RegionPtr>& regions);
+
 Decision BalanceRegions(const ScheduleView& view, env::Random& random);
+
+Decision ReducePartners(const ScheduleView& view, env::Random& random);
 
 Decision SpreadHotRegions(const ScheduleView& view, env::Random& random);
 

@@ -104,9 +104,11 @@ TEST_F(ClusterVersionTest, EveryOptionHasItsRelease) {
   const auto response = Call(policies_, &PolicyApi::GetOptions, steering::v1::GetOptionsRequest());
   for (const auto& option : response.options())
     ++counts[config::FirstReleaseWith(option.name()).value_or(kRelease0_1)];
-  EXPECT_EQ(counts,
-            (std::map<Release, int>{
-                {kRelease0_1, 20}, {kRelease0_2, 11}, {kRelease0_3, 5}, {kRelease0_4, 15}}));
+  EXPECT_EQ(counts, (std::map<Release, int>{{kRelease0_1, 20},
+                                            {kRelease0_2, 11},
+                                            {kRelease0_3, 5},
+                                            {kRelease0_4, 15},
+                                            {kRelease0_5, 1}}));
 }
 
 TEST_F(ClusterVersionTest, WaitsForTheLastMemberOfPd) {

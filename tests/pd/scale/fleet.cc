@@ -58,11 +58,11 @@ void Fleet::AddRegion(const metapb::Region& meta, uint64_t bytes, bool is_hot) {
   first_regions_ = regions_.size();
 }
 
-void Fleet::Kill(uint64_t store, env::Instant now) {
-  StoreAt(store).died = now;
+void Fleet::Kill(const std::vector<uint64_t>& stores, env::Instant now) {
+  for (const uint64_t store : stores) StoreAt(store).died = now;
   has_dead_ = true;
   for (Region& region : regions_) {
-    if (region.leader().store_id() != store) continue;
+    if (IsAlive(region.leader().store_id())) continue;
     for (const metapb::Peer& peer : region.region().peers()) {
       if (peer.role() == metapb::Voter && IsAlive(peer.store_id())) *region.mutable_leader() = peer;
     }
@@ -71,13 +71,20 @@ void Fleet::Kill(uint64_t store, env::Instant now) {
   }
 }
 
-void Fleet::Revive(uint64_t store, env::Instant now) {
-  StoreAt(store).died.reset();
+void Fleet::Revive(const std::vector<uint64_t>& stores, env::Instant now) {
+  for (const uint64_t store : stores) StoreAt(store).died.reset();
   for (Region& region : regions_) {
     if (!region.down_peers().empty()) due_.push_back(&region);
     for (const metapb::Peer& peer : region.pending_peers()) {
-      if (peer.store_id() == store) arrivals_.emplace(now, std::pair(&region, peer.id()));
+      if (std::ranges::count(stores, peer.store_id()) > 0)
+        arrivals_.emplace(now, std::pair(&region, peer.id()));
     }
+  }
+}
+
+void Fleet::Reconnect(const absl::flat_hash_set<uint64_t>& stores) {
+  for (Region& region : regions_) {
+    if (stores.contains(region.leader().store_id())) due_.push_back(&region);
   }
 }
 
@@ -216,7 +223,11 @@ void Fleet::Step(env::Instant now) {
     const auto [region, peer] = elections_.begin()->second;
     elections_.erase(elections_.begin());
     electing_.erase(region);
-    if (!IsAlive(peer.store_id())) continue;
+    const bool votes =
+        std::ranges::any_of(region->region().peers(), [id = peer.id()](const auto& one) {
+          return one.id() == id && one.role() == metapb::Voter;
+        });
+    if (!votes || !IsAlive(peer.store_id())) continue;
     *region->mutable_leader() = peer;
     region->set_term(region->term() + 1);
     due_.push_back(region);

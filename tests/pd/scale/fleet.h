@@ -69,9 +69,11 @@ class Fleet {
   void DelayStatistics() { has_late_statistics_ = true; }
 
   // --- What happens -----------------------------------------------------------------------------
-  // The store answers nobody any more; where it led, the next voter that lives leads.
-  void Kill(uint64_t store, env::Instant now);
-  void Revive(uint64_t store, env::Instant now);
+  // The stores answer nobody any more; where one led, the next voter that lives leads.
+  void Kill(const std::vector<uint64_t>& stores, env::Instant now);
+  void Revive(const std::vector<uint64_t>& stores, env::Instant now);
+  // These stores have new streams to PD, and report all regions that they lead.
+  void Reconnect(const absl::flat_hash_set<uint64_t>& stores);
   // Each region is led by the one of its stores that has the lowest id.
   void CrowdLeaders();
   // So many regions, picked at random among those of the beginning, have grown and split: new data

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "absl/strings/str_cat.h"
+#include "common/base/log.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::pd {
@@ -13,15 +14,17 @@ absl::Status Violation(const metapb::Region& region, const auto&... words) {
   return absl::InternalError(absl::StrCat("region ", region.id(), " ", words...));
 }
 
-// Returns the store of a voter of `one` that is none of `other`, or 0.
-uint64_t OnlyVoterOf(const metapb::Region& one, const metapb::Region& other) {
+// Returns the stores of the voters of `one` that are none of `other`.
+std::vector<uint64_t> OnlyVotersOf(const metapb::Region& one, const metapb::Region& other) {
+  std::vector<uint64_t> stores;
   for (const metapb::Peer& peer : one.peers()) {
     const auto is_same = [&](const metapb::Peer& theirs) {
       return theirs.id() == peer.id() && theirs.role() == metapb::Voter;
     };
-    if (is_same(peer) && std::ranges::none_of(other.peers(), is_same)) return peer.store_id();
+    if (is_same(peer) && std::ranges::none_of(other.peers(), is_same))
+      stores.push_back(peer.store_id());
   }
-  return 0;
+  return stores;
 }
 
 }  // namespace
@@ -32,11 +35,7 @@ PlacementCheck::PlacementCheck(const UnevenPlan* plan, const Fleet* fleet)
 }
 
 void PlacementCheck::OnEvent(const UnevenPlan::Event& event, env::Instant now) {
-  earlier_futile_copies_ = futile_copies();
-  for (Store& store : stores_) {
-    std::ranges::fill(store.gained, 0);
-    std::ranges::fill(store.given, 0);
-  }
+  events_.insert(now);
   Store& store = stores_[event.store];
   if (event.kind == UnevenPlan::Event::kDrain) {
     store.is_draining = true;
@@ -72,16 +71,34 @@ absl::Status PlacementCheck::OnChange(const metapb::Region& before, env::Instant
   const metapb::Region& after = fleet_->RegionAt(before.id()).region();
   if (after.peers_size() > before.peers_size()) {
     ++copies_;
-    copied_at_[before.id()] = now;
+    if (std::ranges::count(before.peers(), metapb::Learner, &metapb::Peer::role) == 0)
+      copied_at_[before.id()] = now;
     const uint64_t to = after.peers().rbegin()->store_id();
-    if (FreeShare(to, 0) < 0.1)
+    if (10 * fleet_->BytesOn(to) > 9 * plan_->StoreAt(to).capacity)
       return Violation(before, "leaves less than a tenth free on store ", to);
     if (plan_->NeedsSsd(before.id() - kFirstPlannedRegion) && !plan_->StoreAt(to).has_ssd)
       return Violation(before, "breaks its rule on store ", to);
   }
-  const uint64_t from = OnlyVoterOf(before, after);
-  const uint64_t to = OnlyVoterOf(after, before);
-  return from == 0 || to == 0 ? absl::OkStatus() : OnMove(before, from, to);
+  std::vector<uint64_t> sources = OnlyVotersOf(before, after);
+  std::vector<uint64_t> targets = OnlyVotersOf(after, before);
+  if (!sources.empty() && targets.size() > sources.size())
+    return Violation(before, "gains more voters than it loses");
+  // Voters that change at once count as single moves, those within a zone first.
+  metapb::Region region = before;
+  while (!sources.empty() && !targets.empty()) {
+    std::tuple<bool, int, uint64_t, uint64_t> best{false, INT32_MIN, 0, 0};
+    for (const uint64_t from : sources) {
+      for (const uint64_t to : targets)
+        best = std::max(best, {plan_->StoreAt(from).zone == plan_->StoreAt(to).zone,
+                               IsolationGain(region, from, to), from, to});
+    }
+    const auto [stays_in_zone, gain, from, to] = best;
+    RETURN_IF_ERROR(OnMove(region, from, to));
+    std::ranges::find(*region.mutable_peers(), from, &metapb::Peer::store_id)->set_store_id(to);
+    std::erase(sources, from);
+    std::erase(targets, to);
+  }
+  return absl::OkStatus();
 }
 
 absl::Status PlacementCheck::OnMove(const metapb::Region& before, uint64_t from, uint64_t to) {
@@ -93,8 +110,20 @@ absl::Status PlacementCheck::OnMove(const metapb::Region& before, uint64_t from,
   const bool is_repair =
       source.has_failed && (!source.is_present || source.present_since > known_at);
   if (!is_repair && gain == 0 && !plan_->regions[index].is_hot) {
-    ++stores_[to].gained[plan_->IsArc(index)];
-    ++stores_[from].given[plan_->IsArc(index)];
+    const auto period =
+        std::distance(events_.begin(), events_.upper_bound(copied_at_[before.id()]));
+    LOG_INFO(
+        "region {}: moved from store {} to {} in period {}, which have {} and {} MiB, {:.0f} and "
+        "{:.0f} % free, and the weights {} and {}",
+        before.id(), from, to, period, fleet_->BytesOn(from) / kMiB, fleet_->BytesOn(to) / kMiB,
+        100 * FreeShare(from, 0), 100 * FreeShare(to, 0), plan_->StoreAt(from).weight,
+        plan_->StoreAt(to).weight);
+    std::vector<bool>& elsewhere =
+        turnovers_[{period, to, plan_->IsArc(index)}].gained.emplace_back(stores_.size(), true);
+    // Balance could have chosen another region, but a drain has to move this one.
+    for (uint64_t id = 1; id < stores_.size() && source.is_draining; ++id)
+      elsewhere[id] = MayTake(before, id) && IsolationGain(before, from, id) >= 0;
+    turnovers_[{period, from, plan_->IsArc(index)}].given_to.push_back(to);
   }
   if (gain >= 0) return absl::OkStatus();
   bool is_avoidable = !is_repair && !source.is_draining;
@@ -171,16 +200,25 @@ absl::Status PlacementCheck::CheckSettled() const {
 }
 
 int PlacementCheck::futile_copies() const {
-  int futile = earlier_futile_copies_;
-  for (const Store& store : stores_) {
-    for (const int kind : {0, 1}) futile += std::min(store.gained[kind], store.given[kind]);
+  int futile = 0;
+  for (const auto& [key, turnover] : turnovers_) {
+    std::vector<uint64_t> targets = turnover.given_to;
+    for (const std::vector<bool>& elsewhere : turnover.gained) {
+      const auto shortcut =
+          std::ranges::find_if(targets, [&](uint64_t id) { return elsewhere[id]; });
+      if (shortcut == targets.end()) continue;
+      targets.erase(shortcut);
+      ++futile;
+    }
   }
   return futile;
 }
 
 absl::Status PlacementCheck::CheckCopies() const {
   const int necessary = copies_ - futile_copies();
-  if (copies_ <= 1.2 * necessary) return absl::OkStatus();
+  // Regions of unequal sizes take a few tries to fit, which matters if hardly any have to move.
+  constexpr int kTries = 5;
+  if (copies_ <= 1.2 * necessary + kTries) return absl::OkStatus();
   return absl::InternalError(
       absl::StrCat(copies_, " copies were made, and ", necessary, " were necessary"));
 }

@@ -5,7 +5,9 @@
 #define FLOTILLA_TESTS_PD_SCALE_PLACEMENT_CHECK_H_
 
 #include <map>
+#include <set>
 #include <string>
+#include <tuple>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -31,9 +33,9 @@ class PlacementCheck {
   absl::Status CheckCopies() const;
 
   int copies() const { return copies_; }
-  // A copy is futile if its store also gives a replica away before the next event. Repairs, better
-  // isolation and the moves of hot regions cannot wait for a store that lacks data, so they never
-  // are.
+  // A copy is futile if, before the next event, its store gives a replica to one that could have
+  // taken the copy. Repairs, better isolation and the moves of hot regions cannot wait for a store
+  // that lacks data, so they never are.
   int futile_copies() const;
   // The pairs of stores that share a region.
   size_t CountPairs() const;
@@ -44,9 +46,11 @@ class PlacementCheck {
     bool is_draining = false;
     bool has_failed = false;
     env::Instant present_since;
-    // They count arcs and other regions apart, because each kind has its own balance.
-    int gained[2] = {};
-    int given[2] = {};
+  };
+  struct Turnover {
+    // For each replica that came, the stores to which it could have gone instead.
+    std::vector<std::vector<bool>> gained;
+    std::vector<uint64_t> given_to;
   };
   // The amounts are indexed by the ids of stores.
   using Amounts = std::vector<double>;
@@ -67,10 +71,13 @@ class PlacementCheck {
   const UnevenPlan* const plan_;
   const Fleet* const fleet_;
   std::vector<Store> stores_;
-  // When each region got its latest learner.
+  // When each region began its latest move.
   std::map<uint64_t, env::Instant> copied_at_;
   int copies_ = 0;
-  int earlier_futile_copies_ = 0;
+  std::set<env::Instant> events_;
+  // By the number of events before the move began, by store, and by whether the regions are arcs,
+  // which have their own balance.
+  std::map<std::tuple<ptrdiff_t, uint64_t, bool>, Turnover> turnovers_;
 };
 
 }  // namespace flotilla::pd

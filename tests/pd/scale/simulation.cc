@@ -224,7 +224,7 @@ void Simulation::Happen() {
   } else if (plan_.scenario == Scenario::kLoss) {
     // All of one zone.
     const uint64_t stride = std::max<uint64_t>(plan_.zones, 1);
-    for (uint64_t i = 0; i < plan_.changed_stores; ++i) fleet_.Kill(1 + i * stride, event_);
+    for (uint64_t i = 0; i < plan_.changed_stores; ++i) fleet_.Kill({1 + i * stride}, event_);
   } else if (plan_.scenario == Scenario::kGrowth) {
     grows_until_ = event_ + kGrowthTime;
   } else if (plan_.scenario == Scenario::kNewRings) {

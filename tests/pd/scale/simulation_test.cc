@@ -102,6 +102,8 @@ TEST(PdScaleTest, NewRingsHaveTheirLeadersSpreadAtOnce) {
 TEST(PdScaleTest, NewRingsHaveTheirReplicasSpreadSoon) {
   Plan plan = PlanOf(Scenario::kNewRings, 6, 2000, 0);
   plan.rings = 20;
+  // Then each operator moves one replica.
+  plan.schedule.replica.partners = 0;
   const Report report = Simulation(plan).Run();
   EXPECT_TRUE(report.IsWell()) << report.Text();
   EXPECT_GE(report.outcome.operators.at("balance-ring").done, 1920u);

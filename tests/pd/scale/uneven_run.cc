@@ -80,9 +80,9 @@ void UnevenRun::Apply(const UnevenPlan::Event& event) {
     case UnevenPlan::Event::kJoin:
       return Register(event.store);
     case UnevenPlan::Event::kLoss:
-      return fleet_.Kill(event.store, clock_.Now());
+      return fleet_.Kill({event.store}, clock_.Now());
     case UnevenPlan::Event::kReturn:
-      return fleet_.Revive(event.store, clock_.Now());
+      return fleet_.Revive({event.store}, clock_.Now());
     case UnevenPlan::Event::kDrain:
       metapb::Store meta = cluster_.GetStore(StoreId(event.store))->meta;
       meta.set_state(metapb::Offline);

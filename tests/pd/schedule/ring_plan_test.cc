@@ -155,12 +155,7 @@ TEST(RingPlanTest, TheSchedulersThenDoWhatWasPlanned) {
     for (const auto& [region, stores] : ring.After({})) {
       for (const uint64_t store : stores) moved += !before.at(region).contains(store);
     }
-    if (weight > 0 && removed != 0) {
-      // While the new store is busy the drain goes to the others, which then give to the new one.
-      EXPECT_GE(moved, plan->moves_size());
-    } else {
-      EXPECT_NEAR(moved, plan->moves_size(), 1);
-    }
+    EXPECT_NEAR(moved, plan->moves_size(), 1);
   }
 }
 

@@ -96,10 +96,9 @@ class RegionFitTest : public ::testing::Test {
     std::pair<uint64_t, std::string> result;
     built_.Look([&](const ScheduleView& view) {
       const RegionFit fit = FitRegion(view, region);
-      Refusals refusals;
-      const auto store =
-          PickStore(view, {region, *fit.rules[0].rule, fit.rules[0].peers}, &refusals);
-      result = {store.value_or(StoreId()).value(), refusals.ToString()};
+      const StoreChoice choice =
+          PickStore(view, {region, *fit.rules[0].rule, StoresOf(view, fit.rules[0].peers)});
+      result = {choice.is_ready ? choice.store->id().value() : 0, choice.refusals.ToString()};
     });
     return result;
   }

@@ -136,12 +136,11 @@ TEST(RegionBalanceTest, NothingMovesToAStoreThatIsNearlyFull) {
   EXPECT_EQ(RelieveFullStores(kGiB / 10).operators.size(), 0u);
 }
 
-// The stores that stay were taken for too full to drain one when they had less than a tenth left.
-TEST(RegionBalanceTest, AStoreIsDrainedAsLongAsItsDataFit) {
-  const Decision decision = RelieveFullStores(95 * kMiB, StoreId(2));
+TEST(RegionBalanceTest, AStoreIsDrainedAsLongAsATenthOfEachDiskStaysFree) {
+  const Decision decision = RelieveFullStores(kGiB / 10 + 95 * kMiB, StoreId(2));
   ASSERT_EQ(decision.operators.size(), 1u);
   EXPECT_EQ(TargetsOf(decision.operators[0].steps.front()), std::vector{StoreId(4)});
-  EXPECT_EQ(RelieveFullStores(5 * kMiB, StoreId(2)).operators.size(), 0u);
+  EXPECT_EQ(RelieveFullStores(kGiB / 10 + 5 * kMiB, StoreId(2)).operators.size(), 0u);
 }
 
 TEST(RegionBalanceTest, TheLargestRegionsLeaveAFullStoreFirst) {
