@@ -178,14 +178,29 @@ void UsageApi::Enter(const usage::v1::ReportRequest& request, usage::v1::ReportR
     by_keyspace_.Add(KeyspaceLabel(reader, use.keyspace_id()), use, now);
     if (!use.user().empty()) by_user_.Add(use.user(), use, now);
   }
-  for (const usage::v1::Quota& quota : MustRead(reader.Quotas())) {
+  const uint64_t last_change = MustRead(reader.LastChange());
+  if (std::exchange(quotas_as_of_, last_change) != last_change) {
+    quotas_ = MustRead(reader.Quotas());
+    std::string all;
+    for (const usage::v1::Quota& quota : quotas_) quota.AppendToString(&all);
+    quotas_hash_ = std::hash<std::string>()(all) | 1;
+  }
+  response->set_quotas_hash(quotas_hash_);
+  for (const usage::v1::Quota& quota : quotas_) {
+    const usage::v1::Size size = book_.SizeOf(quota.keyspace_id(), now);
+    const auto rate = static_cast<double>(quota.requests_per_second());
+    const double share =
+        rate == 0 ? 0 : book_.ShareOf(request.store_id(), quota.keyspace_id(), rate, now);
+    if (request.quotas_hash() == quotas_hash_) {
+      response->add_requests_per_second(share);
+      response->add_bytes(size.bytes());
+      response->add_unmeasured_bytes(size.unmeasured_bytes());
+      continue;
+    }
     usage::v1::Allowance& allowance = *response->add_allowances();
     *allowance.mutable_quota() = quota;
-    *allowance.mutable_size() = book_.SizeOf(quota.keyspace_id(), now);
-    if (quota.requests_per_second() == 0) continue;
-    allowance.set_requests_per_second(
-        book_.ShareOf(request.store_id(), quota.keyspace_id(),
-                      static_cast<double>(quota.requests_per_second()), now));
+    *allowance.mutable_size() = size;
+    allowance.set_requests_per_second(share);
   }
 }
 

@@ -37,7 +37,11 @@ class UsageApi {
   MetaStore* const store_;
   const env::Clock* const clock_;
   mutable Mutex mutex_;
-  UsageBook book_ ABSL_GUARDED_BY(mutex_);
+  mutable UsageBook book_ ABSL_GUARDED_BY(mutex_);
+  // The stored quotas, as of this MetaReader::LastChange.
+  std::vector<usage::v1::Quota> quotas_ ABSL_GUARDED_BY(mutex_);
+  uint64_t quotas_as_of_ ABSL_GUARDED_BY(mutex_) = UINT64_MAX;
+  uint64_t quotas_hash_ ABSL_GUARDED_BY(mutex_) = 0;
   UsageTotals by_keyspace_ ABSL_GUARDED_BY(mutex_);
   UsageTotals by_user_ ABSL_GUARDED_BY(mutex_);
   const metrics::Source metrics_;

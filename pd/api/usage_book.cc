@@ -1,6 +1,7 @@
 #include "pd/api/usage_book.h"
 
 #include <algorithm>
+#include <cmath>
 
 #include "common/base/usage.h"
 
@@ -67,14 +68,53 @@ void UsageTotals::Add(const std::string& name, const usage::v1::Use& use, env::I
   total.used_at = now;
 }
 
+void UsageBook::Count(const Store& store, int sign) {
+  for (const usage::v1::Size& size : store.sizes) {
+    Sum& sum = sums_[size.keyspace_id()];
+    sum.parts += sign;
+    sum.bytes += sign * size.bytes();
+    sum.keys += sign * size.keys();
+    sum.unmeasured_bytes += sign * size.unmeasured_bytes();
+    if (sum.parts == 0) sums_.erase(size.keyspace_id());
+  }
+  for (const auto& [keyspace, demand] : store.demands) {
+    Sum& sum = sums_[keyspace];
+    sum.parts += sign;
+    sum.requests_per_second += sign * demand.requests_per_second();
+    sum.waiters += demand.has_waited() ? sign : 0;
+    if (sum.parts == 0) sums_.erase(keyspace);
+  }
+}
+
+void UsageBook::Expire(env::Instant now) {
+  while (!fresh_.empty() && now - fresh_.begin()->first > kFresh) {
+    Count(stores_.at(fresh_.begin()->second), -1);
+    stale_.insert(fresh_.extract(fresh_.begin()));
+  }
+  while (!stale_.empty() && now - stale_.begin()->first > kWindow)
+    stores_.erase(stale_.extract(stale_.begin()).value().second);
+}
+
+UsageBook::Sum UsageBook::SumOf(uint32_t keyspace, env::Instant now) {
+  Expire(now);
+  const auto it = sums_.find(keyspace);
+  return it == sums_.end() ? Sum() : it->second;
+}
+
 void UsageBook::Add(const usage::v1::ReportRequest& report, env::Instant now) {
-  std::erase_if(stores_, [now](const auto& one) { return now - one.second.reported_at > kWindow; });
+  Expire(now);
   Store& store = stores_[report.store_id()];
+  stale_.erase({store.reported_at, report.store_id()});
+  if (fresh_.erase({store.reported_at, report.store_id()}) > 0) Count(store, -1);
+  fresh_.emplace(now, report.store_id());
   store.reported_at = now;
-  store.sizes.clear();
-  for (const usage::v1::Size& size : report.sizes()) store.sizes[size.keyspace_id()] = size;
+  store.sizes = report.sizes();
   store.demands.clear();
-  for (const usage::v1::Demand& one : report.demands()) store.demands[one.keyspace_id()] = one;
+  for (const usage::v1::Demand& one : report.demands()) {
+    // Any other number would stay in the sum for ever.
+    if (std::isfinite(one.requests_per_second())) store.demands[one.keyspace_id()] = one;
+  }
+  Count(store, 1);
   store.intervals.push_back({now, report.seconds(), report.uses()});
   while (now - store.intervals.front().end >= kWindow) store.intervals.pop_front();
 }
@@ -84,39 +124,27 @@ bool UsageBook::HasReported(uint64_t store_id, env::Instant now) const {
   return store != stores_.end() && now - store->second.reported_at <= kFresh;
 }
 
-usage::v1::Size UsageBook::SizeOf(uint32_t keyspace, env::Instant now) const {
-  usage::v1::Size sum;
-  sum.set_keyspace_id(keyspace);
-  for (const auto& [id, store] : stores_) {
-    const auto size = store.sizes.find(keyspace);
-    if (size == store.sizes.end() || now - store.reported_at > kFresh) continue;
-    sum.set_bytes(sum.bytes() + size->second.bytes());
-    sum.set_keys(sum.keys() + size->second.keys());
-    sum.set_unmeasured_bytes(sum.unmeasured_bytes() + size->second.unmeasured_bytes());
-  }
-  return sum;
+usage::v1::Size UsageBook::SizeOf(uint32_t keyspace, env::Instant now) {
+  const Sum sum = SumOf(keyspace, now);
+  usage::v1::Size size;
+  size.set_keyspace_id(keyspace);
+  size.set_bytes(sum.bytes);
+  size.set_keys(sum.keys);
+  size.set_unmeasured_bytes(sum.unmeasured_bytes);
+  return size;
 }
 
-double UsageBook::ShareOf(uint64_t store_id, uint32_t keyspace, double rate,
-                          env::Instant now) const {
-  double stores = 0;
-  double waiters = 0;
-  double all = 0;
+double UsageBook::ShareOf(uint64_t store_id, uint32_t keyspace, double rate, env::Instant now) {
+  const Sum sum = SumOf(keyspace, now);
+  const auto stores = static_cast<double>(fresh_.size());
+  const double waiters = sum.waiters;
+  const double all = sum.requests_per_second + waiters * kWaitersBoost * rate;
   double own = 0;
   bool has_waited = false;
-  for (const auto& [id, store] : stores_) {
-    if (now - store.reported_at > kFresh) continue;
-    ++stores;
-    const auto found = store.demands.find(keyspace);
-    if (found == store.demands.end()) continue;
-    const usage::v1::Demand& demand = found->second;
-    const double wanted =
-        demand.requests_per_second() + (demand.has_waited() ? kWaitersBoost * rate : 0);
-    all += wanted;
-    waiters += demand.has_waited() ? 1 : 0;
-    if (id != store_id) continue;
-    own = wanted;
+  if (all > 0 && HasReported(store_id, now) && stores_.at(store_id).demands.contains(keyspace)) {
+    const usage::v1::Demand& demand = stores_.at(store_id).demands.at(keyspace);
     has_waited = demand.has_waited();
+    own = demand.requests_per_second() + (has_waited ? kWaitersBoost * rate : 0);
   }
   if (all >= rate) return rate * own / all;
   const double for_waiters = waiters > 0 ? kWaitersPartOfSpare * (rate - all) : 0;

@@ -10,9 +10,12 @@
 #include <cstdint>
 #include <deque>
 #include <map>
+#include <set>
 #include <string>
 #include <utility>
 
+#include "absl/container/btree_map.h"
+#include "absl/container/flat_hash_map.h"
 #include "common/env/clock.h"
 #include "flotilla/usage.pb.h"
 
@@ -55,9 +58,9 @@ class UsageBook {
   // Those that have reported within kWindow of the last report.
   size_t stores() const { return stores_.size(); }
   bool HasReported(uint64_t store_id, env::Instant now) const;
-  usage::v1::Size SizeOf(uint32_t keyspace, env::Instant now) const;
+  usage::v1::Size SizeOf(uint32_t keyspace, env::Instant now);
   // The store's part of a keyspace's `rate`.
-  double ShareOf(uint64_t store_id, uint32_t keyspace, double rate, env::Instant now) const;
+  double ShareOf(uint64_t store_id, uint32_t keyspace, double rate, env::Instant now);
   // Of the last kWindow, and the seconds that they cover.
   std::pair<Uses, double> RecentUses(env::Instant now) const;
 
@@ -69,12 +72,30 @@ class UsageBook {
   };
   struct Store {
     env::Instant reported_at;
-    std::map<uint32_t, usage::v1::Size> sizes;
+    google::protobuf::RepeatedPtrField<usage::v1::Size> sizes;
     std::map<uint32_t, usage::v1::Demand> demands;
     std::deque<Interval> intervals;
   };
+  struct Sum {
+    // The sizes and demands that it consists of.
+    int parts = 0;
+    uint64_t bytes = 0;
+    uint64_t keys = 0;
+    uint64_t unmeasured_bytes = 0;
+    double requests_per_second = 0;
+    int waiters = 0;
+  };
 
-  std::map<uint64_t, Store> stores_;
+  // Adds the store's report to the sums if `sign` is 1, and takes it out if it is -1.
+  void Count(const Store& store, int sign);
+  void Expire(env::Instant now);
+  Sum SumOf(uint32_t keyspace, env::Instant now);
+
+  absl::btree_map<uint64_t, Store> stores_;
+  // The stores by the time of their last report. The sums cover the fresh ones.
+  std::set<std::pair<env::Instant, uint64_t>> fresh_;
+  std::set<std::pair<env::Instant, uint64_t>> stale_;
+  absl::flat_hash_map<uint32_t, Sum> sums_;
 };
 
 }  // namespace flotilla::pd

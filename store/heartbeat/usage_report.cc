@@ -46,6 +46,7 @@ void UsageReport::Poll() {
   Tenants& tenants = *parts_.tenants;
   ReportRequest request;
   request.set_store_id(parts_.store_id.value());
+  request.set_quotas_hash(known_.quotas_hash());
   request.set_seconds(env::Seconds(polled_at() - std::exchange(sent_at_, polled_at())));
   const env::Duration cpu = parts_.process_cpu == nullptr ? cpu_ : parts_.process_cpu();
   std::set<uint32_t> keyspaces;
@@ -80,10 +81,19 @@ void UsageReport::Poll() {
 void UsageReport::Follow(const ReportResponse& answer) {
   Accounts& accounts = parts_.tenants->accounts();
   for (const auto& [id, name] : answer.names()) accounts.SetName(id, name);
-  sizes_.Follow(answer, parts_.tenants->clock().Now());
+  if (answer.quotas_hash() == 0 || answer.quotas_hash() != known_.quotas_hash()) known_ = answer;
+  const int updated = std::min({known_.allowances_size(), answer.requests_per_second_size(),
+                                answer.bytes_size(), answer.unmeasured_bytes_size()});
+  for (int i = 0; i < updated; ++i) {
+    usage::v1::Allowance& allowance = *known_.mutable_allowances(i);
+    allowance.set_requests_per_second(answer.requests_per_second(i));
+    allowance.mutable_size()->set_bytes(answer.bytes(i));
+    allowance.mutable_size()->set_unmeasured_bytes(answer.unmeasured_bytes(i));
+  }
+  sizes_.Follow(known_, parts_.tenants->clock().Now());
   std::vector<TenantLimits> all;
   without_pd_.clear();
-  for (const usage::v1::Allowance& allowance : answer.allowances()) {
+  for (const usage::v1::Allowance& allowance : known_.allowances()) {
     const usage::v1::Quota& quota = allowance.quota();
     accounts.SetName(quota.keyspace_id(), quota.keyspace());
     TenantLimits& limits = all.emplace_back(TenantLimits{quota.keyspace_id()});

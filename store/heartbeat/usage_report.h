@@ -42,6 +42,8 @@ class UsageReport final : public PdPoller {
 
   const Parts parts_;
   KeyspaceSizes sizes_;
+  // The last answer that had allowances, with the figures of the later ones.
+  usage::v1::ReportResponse known_;
   // The last limits, with at least an equal part of each rate: leaders move also without PD.
   std::vector<TenantLimits> without_pd_;
   env::Instant sent_at_;
