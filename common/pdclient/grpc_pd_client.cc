@@ -231,6 +231,10 @@ void GrpcPdClient::SendRegionHeartbeat(pdpb::RegionHeartbeatRequest heartbeat) {
   shared_->heartbeats->Send(std::move(heartbeat));
 }
 
+void GrpcPdClient::SendRoutineHeartbeat(pdpb::RegionHeartbeatRequest heartbeat) {
+  shared_->heartbeats->Send(std::move(heartbeat), /*may_wait=*/true);
+}
+
 void GrpcPdClient::SetHeartbeatListener(HeartbeatListener* listener) {
   shared_->heartbeats->SetListener(listener);
 }

@@ -67,6 +67,7 @@ class GrpcPdClient final : public PdClient {
   void GetTimestamps(uint32_t count, Callback<Timestamp> done) override;
   void GetTimestampsBy(env::Instant deadline, uint32_t count, Callback<Timestamp> done) override;
   void SendRegionHeartbeat(pdpb::RegionHeartbeatRequest heartbeat) override;
+  void SendRoutineHeartbeat(pdpb::RegionHeartbeatRequest heartbeat) override;
   void SetHeartbeatListener(HeartbeatListener* listener) override;
   void Call(std::string_view method, std::unique_ptr<Message> request,
             std::unique_ptr<Message> response,

@@ -37,7 +37,7 @@ void HeartbeatStream::SetListener(HeartbeatListener* listener) {
   stream_->Wake();
 }
 
-void HeartbeatStream::Send(pdpb::RegionHeartbeatRequest heartbeat) {
+void HeartbeatStream::Send(pdpb::RegionHeartbeatRequest heartbeat, bool may_wait) {
   const uint64_t region_id = heartbeat.region().id();
   {
     MutexLock lock(mutex_);
@@ -51,7 +51,8 @@ void HeartbeatStream::Send(pdpb::RegionHeartbeatRequest heartbeat) {
       order_.push_back(region_id);
     }
   }
-  stream_->Wake();
+  // Otherwise the next Look does.
+  if (!may_wait) stream_->Wake();
 }
 
 void HeartbeatStream::Stop() {
@@ -90,7 +91,10 @@ void HeartbeatStream::Look() {
   if (channel_ == nullptr) return;
   const env::Instant now = loop_->clock().Now();
   // Nothing takes them from here when a write does not end.
-  if (HasWaiting()) watch_.OnOwed(now);
+  if (HasWaiting()) {
+    watch_.OnOwed(now);
+    stream_->Wake();
+  }
   const env::Duration allowed = watch_.timeout();
   if (watch_.GivesUp(now)) {
     LOG_WARN("PD at {}: region heartbeat stream stalled for {:.1f} s, closing it",

@@ -33,7 +33,7 @@ class HeartbeatStream final : public rpc::StreamDelegate,
   void Open(const rpc::BackoffOptions& backoff, env::Random random);
   // From here on the stream is kept open.
   void SetListener(HeartbeatListener* listener);
-  void Send(pdpb::RegionHeartbeatRequest heartbeat);
+  void Send(pdpb::RegionHeartbeatRequest heartbeat, bool may_wait = false);
   // The listener is not called any more once this has returned. REQUIRES: not called by it.
   void Stop();
 
@@ -42,6 +42,7 @@ class HeartbeatStream final : public rpc::StreamDelegate,
   std::unique_ptr<Message> NewOutgoing() const override;
   void OnIncoming(Message* message) override;
   bool FillNext(Message* message) override;
+  bool HasNext() override { return HasWaiting(); }
   bool WantsStream() override;
   void OnUp() override;
   void OnDown(const absl::Status& status, bool was_up) override;

@@ -150,6 +150,10 @@ class PdClient {
 
   // May be lost while no leader is reachable; of several of one region that wait, the last is sent.
   virtual void SendRegionHeartbeat(pdpb::RegionHeartbeatRequest heartbeat) = 0;
+  // It has no news, so it may wait a second for others. Together they cost PD much less.
+  virtual void SendRoutineHeartbeat(pdpb::RegionHeartbeatRequest heartbeat) {
+    SendRegionHeartbeat(std::move(heartbeat));
+  }
   // Opens the heartbeat stream and keeps it open. Set once; `listener` must outlive the client.
   virtual void SetHeartbeatListener(HeartbeatListener* listener) = 0;
 

@@ -188,7 +188,9 @@ class ClientStream final : public StreamControl,
     }
     if (!progress_.writing && !progress_.write_failed && handler_->FillNext(outgoing_.get())) {
       progress_.writing = true;
-      stream_->Write(*outgoing_, written_.HandOver());
+      grpc::WriteOptions options;
+      if (handler_->HasNext()) options.set_buffer_hint();
+      stream_->Write(*outgoing_, options, written_.HandOver());
       outgoing_->Clear();
     }
     if (!progress_.writing && !progress_.half_closed && handler_->HasSentAll()) {

@@ -28,6 +28,7 @@ class ReconnectingStream::Attempt final : public ClientStreamHandler {
     if (!stopped()) delegate_->OnIncoming(message);
   }
   bool FillNext(Message* message) override { return !stopped() && delegate_->FillNext(message); }
+  bool HasNext() override { return delegate_->HasNext(); }
   void OnOpened() override { owner_->OnOpened(); }
   void OnClosed(const absl::Status& status) override { owner_->OnClosed(status); }
 

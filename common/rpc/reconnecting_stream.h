@@ -35,6 +35,7 @@ class StreamDelegate {
   // As in StreamHandler.
   virtual void OnIncoming(Message* message) = 0;
   virtual bool FillNext(Message* message) = 0;
+  virtual bool HasNext() { return false; }
   // Asked whenever the stream is down and may connect now. False: do not until the next Wake,
   // because there is nothing to send.
   virtual bool WantsStream() { return true; }

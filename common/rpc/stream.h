@@ -86,6 +86,8 @@ class StreamHandler {
   // True: so much waits that it is sent at once, and not after the other messages that have
   // arrived. The other side can then work on it while this one handles those.
   virtual bool HasFullMessage() { return false; }
+  // On a client. True: FillNext is certain to give another message, which may share a packet.
+  virtual bool HasNext() { return false; }
   // False: read nothing more until the next Wake, because too much is under way already.
   virtual bool ReadyToRead() { return true; }
   // True: answers are still to come; a stream whose client has stopped sending, or one of requests

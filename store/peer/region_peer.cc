@@ -428,7 +428,7 @@ void RegionPeer::OnTick() {
   if (!leads() || now < report_.next) return;
   const auto longest = std::min(kLongHeartbeatInterval, *env_.config.heartbeat_interval);
   if (report_.interval < longest) report_.interval = std::min(2 * report_.interval, longest);
-  SendReport();
+  SendReport(/*is_routine=*/report_.interval > kLongHeartbeatInterval);
 }
 
 void RegionPeer::InspectFollowers(env::Instant now) {
@@ -472,7 +472,7 @@ void RegionPeer::Report() {
   SendReport();
 }
 
-void RegionPeer::SendReport() {
+void RegionPeer::SendReport(bool is_routine) {
   if (view_ == nullptr || destroying_) return;
   const env::Instant now = env_.clock->Now();
   report_.next = now + report_.interval;
@@ -480,7 +480,9 @@ void RegionPeer::SendReport() {
   growth_.OnReported(published_->approximate_bytes.load());
   // With the term in which it became the leader: the node may have learned of a later one
   // meanwhile.
-  env_.pd->SendRegionHeartbeat(MakeReport(*view_, term_, followers_, *env_.clock, report_.traffic));
+  auto report = MakeReport(*view_, term_, followers_, *env_.clock, report_.traffic);
+  if (is_routine) return env_.pd->SendRoutineHeartbeat(std::move(report));
+  env_.pd->SendRegionHeartbeat(std::move(report));
 }
 
 void RegionPeer::TransferAway(size_t attempt) {

@@ -123,7 +123,7 @@ class RegionPeer final : public multiraft::PeerDelegate {
   void PublishJoined(const Region& region);
   void TellRemoved(StoreId store, PeerId removed);
   void OnInstalled(const Region& region, Index at);
-  void SendReport();
+  void SendReport(bool is_routine = false);
   void InspectFollowers(env::Instant now);
   void CheckGrowth();
   void AskForMembership(env::Instant now);
