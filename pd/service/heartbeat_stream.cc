@@ -18,6 +18,12 @@ void HeartbeatStream::OnMessage(pdpb::RegionHeartbeatRequest* message) {
     return;
   }
   unacknowledged_.store(true);
+  if (--reports_left_ > 0) return;
+  // gRPC reads only one connection between two turns, so no other stream shares this one.
+  control_->AwaitTurn({}, rpc::kRequestsOfTurn, [self = shared_from_this()] {
+    self->reports_left_ = kReportsOfTurn;
+    self->control_->Wake();
+  });
 }
 
 void HeartbeatStream::Send(pdpb::RegionHeartbeatResponse instruction) {

@@ -33,9 +33,14 @@ class HeartbeatStream final
 
   // Stores repeat what gets lost.
   bool EndsOnlyWhenQuiet() const override { return false; }
+  bool ReadyToRead() override { return reports_left_ > 0; }
   void OnClosed(const absl::Status& status) override;
 
  private:
+  // A new leader gets the reports of all regions at once. Streams take turns, so that timestamps
+  // and Raft's messages get through in between.
+  static constexpr size_t kReportsOfTurn = 32;
+
   void OnMessage(pdpb::RegionHeartbeatRequest* message) override;
   bool Fill(pdpb::RegionHeartbeatResponse* message) override;
 
@@ -47,6 +52,7 @@ class HeartbeatStream final
   // Reports came that were not acknowledged yet; the next message out acknowledges.
   std::atomic<bool> unacknowledged_{false};
   std::atomic<bool> acknowledges_next_{false};
+  size_t reports_left_ = kReportsOfTurn;
 };
 
 }  // namespace flotilla::pd
