@@ -352,7 +352,11 @@ MetaCommands::ResultOr MetaCommands::Do(const meta::v1::BuryStore& command) {
     return absl::FailedPreconditionError(
         absl::StrCat("store ", command.store_id(), " was neither declared lost nor removed"));
   }
-  for (const metapb::Region& region : MustRead(reader_->Regions())) {
+  // The leader has counted the store's replicas. Members of older releases read all regions to
+  // check that, which takes seconds in a large cluster, and all members must decide alike.
+  std::vector<metapb::Region> regions;
+  if (!VersionOf(Cluster()).Has(features::kQuickTombstones)) regions = MustRead(reader_->Regions());
+  for (const metapb::Region& region : regions) {
     for (const metapb::Peer& peer : region.peers()) {
       if (peer.store_id() != store->id()) continue;
       return absl::FailedPreconditionError(
