@@ -268,21 +268,28 @@ void ResolvedTimestamps::AskFollowers() {
   for (auto& [store_id, request] : requests) {
     request.set_cluster_id(parts_.cluster_id.value());
     request.set_to_store_id(store_id.value());
+    std::vector<RegionId> asked;
+    for (const auto& leader : request.leaders()) asked.emplace_back(leader.region_id());
     parts_.caller->CallStore<CheckLeadersResponse>(
         store_id, "flotilla.txn.v1.TxnPeers/CheckLeaders", std::move(request), kInterval,
-        [this, from = store_id, round = round_](absl::StatusOr<CheckLeadersResponse> response) {
+        [this, from = store_id, round = round_,
+         asked = std::move(asked)](absl::StatusOr<CheckLeadersResponse> response) {
           if (!response.ok()) return;
-          inbox_.PushCompletion([this, from, round, response = *std::move(response)] {
-            if (round == round_) OnConfirmed(from, response);
+          inbox_.PushCompletion([this, from, round, asked, response = *std::move(response)] {
+            if (round == round_) OnConfirmed(from, asked, response);
           });
         });
   }
 }
 
-void ResolvedTimestamps::OnConfirmed(StoreId store_id, const CheckLeadersResponse& response) {
+void ResolvedTimestamps::OnConfirmed(StoreId store_id, const std::vector<RegionId>& asked,
+                                     const CheckLeadersResponse& response) {
   const std::set<uint64_t> unconfirmed(response.unconfirmed().begin(),
                                        response.unconfirmed().end());
-  for (auto& [region_id, candidate] : candidates_) {
+  for (const RegionId region_id : asked) {
+    const auto found = candidates_.find(region_id);
+    if (found == candidates_.end()) continue;
+    Candidate& candidate = found->second;
     const metapb::Peer* const peer = candidate.view->region.FindPeerOn(store_id);
     if (peer == nullptr || unconfirmed.contains(region_id.value())) continue;
     candidate.confirmed.insert(PeerId(peer->id()));

@@ -104,7 +104,8 @@ class ResolvedTimestamps final : public env::Stage {
   // None: this store does not lead the region.
   std::optional<Candidate> Examine(const RegionViewPtr& view, LockCensus& census);
   void AskFollowers();
-  void OnConfirmed(StoreId store_id, const txnpb::CheckLeadersResponse& response);
+  void OnConfirmed(StoreId store_id, const std::vector<RegionId>& asked,
+                   const txnpb::CheckLeadersResponse& response);
   void MaybePublish(Candidate& candidate);
   // Starts over if the peer or the region's version is a new one.
   Replica& ReplicaOf(const RegionView& view) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
