@@ -304,6 +304,7 @@ void StoreRegistryApi::Sync(const registry::v1::SyncRequest& request,
   state->cluster.OnPurged(StoreId(request.store_id()), request.purged_version());
   state->cluster.OnSafeTs(StoreId(request.store_id()), request.safe_ts());
   if (request.is_catching_up()) {
+    if (absl::Status status = CheckHasRegions(*state); !status.ok()) return std::move(done)(status);
     for (const RegionId id : state->cluster.LaggingOn(StoreId(request.store_id()))) {
       response->add_lagging_regions(id.value());
     }

@@ -12,6 +12,9 @@ namespace {
 constexpr char kName[] = "flotilla_pd_region_heartbeats_total";
 constexpr char kHelp[] = "Region heartbeats received, by result";
 constexpr int kMaxPeers = 64;
+// The limit of timestamps is saved through the same log, so regions must not fill it.
+constexpr size_t kMaxSavesInFlight = 8;
+constexpr size_t kMaxWaitingSaveBytes = 256 << 10;
 
 absl::Status CheckReport(const pdpb::RegionHeartbeatRequest& request) {
   const metapb::Region& region = request.region();
@@ -33,6 +36,36 @@ absl::Status CheckReport(const pdpb::RegionHeartbeatRequest& request) {
       absl::StrCat(DescribeRegion(region), " is not led by one of its peers"));
 }
 
+void SaveWaitingRegions(MetaStore* store, const std::shared_ptr<LeaderState>& state) {
+  meta::v1::Command command;
+  {
+    RegionSaves& saves = state->saves;
+    MutexLock lock(saves.mutex);
+    if (saves.in_flight == kMaxSavesInFlight || saves.waiting.put().empty()) return;
+    ++saves.in_flight;
+    saves.waiting_bytes = 0;
+    command.mutable_update_regions()->Swap(&saves.waiting);
+  }
+  auto done = [store, state,
+               update = command.update_regions()](const absl::StatusOr<meta::v1::Result>& result) {
+    std::vector<RegionId> deleted;
+    for (const uint64_t id : update.removed()) deleted.emplace_back(id);
+    if (result.ok()) {
+      for (const metapb::Region& region : update.put())
+        state->cluster.OnRegionSaved(region, std::exchange(deleted, {}));
+    } else {
+      // The regions' next heartbeats try again.
+      state->cluster.OnNotDeleted(deleted);
+    }
+    {
+      MutexLock lock(state->saves.mutex);
+      --state->saves.in_flight;
+    }
+    SaveWaitingRegions(store, state);
+  };
+  store->Propose(state->term, std::move(command), std::move(done));
+}
+
 }  // namespace
 
 HeartbeatApi::HeartbeatApi(const RequestGuard* guard, MetaStore* store, metrics::Registry* metrics)
@@ -40,11 +73,15 @@ HeartbeatApi::HeartbeatApi(const RequestGuard* guard, MetaStore* store, metrics:
       store_(store),
       accepted_(metrics->AddCounter(kName, kHelp, {{"result", "accepted"}})),
       stale_(metrics->AddCounter(kName, kHelp, {{"result", "stale"}})),
-      malformed_(metrics->AddCounter(kName, kHelp, {{"result", "malformed"}})) {}
+      malformed_(metrics->AddCounter(kName, kHelp, {{"result", "malformed"}})),
+      postponed_saves_(metrics->AddCounter("flotilla_pd_region_saves_postponed_total",
+                                           "Changed regions that are stored only with their next "
+                                           "heartbeat, because too many were waiting")) {}
 
 void HeartbeatApi::OnOpened(const std::shared_ptr<HeartbeatSink>& sink) {
   const std::shared_ptr<LeaderState> state = guard_->leadership().Current();
   if (state == nullptr) return sink->Close(NotLeaderStatus());
+  if (absl::Status status = CheckHasRegions(*state); !status.ok()) return sink->Close(status);
   state->streams.Add(sink);
 }
 
@@ -53,6 +90,7 @@ absl::Status HeartbeatApi::OnHeartbeat(const pdpb::RegionHeartbeatRequest& reque
   const std::shared_ptr<LeaderState> state = guard_->leadership().Current();
   if (state == nullptr) return NotLeaderStatus();
   absl::Status status = guard_->CheckClusterId(*state, request.header());
+  status.Update(CheckHasRegions(*state));
   if (!status.ok()) return status;
   if (!state->bootstrapped) return absl::FailedPreconditionError("cluster is not bootstrapped");
   // The first message of a stream may be for its store alone, without a region.
@@ -80,18 +118,18 @@ absl::Status HeartbeatApi::OnHeartbeat(const pdpb::RegionHeartbeatRequest& reque
 
 void HeartbeatApi::Save(const std::shared_ptr<LeaderState>& state, const metapb::Region& region,
                         const std::vector<RegionId>& to_delete) {
-  meta::v1::Command command;
-  *command.mutable_update_regions()->add_put() = region;
-  for (const RegionId id : to_delete) command.mutable_update_regions()->add_removed(id.value());
-  store_->Propose(state->term, std::move(command),
-                  [state, region, to_delete](absl::StatusOr<meta::v1::Result> result) {
-                    if (result.ok()) {
-                      state->cluster.OnRegionSaved(region, to_delete);
-                    } else {
-                      // The region's next heartbeat tries again.
-                      state->cluster.OnNotDeleted(to_delete);
-                    }
-                  });
+  {
+    RegionSaves& saves = state->saves;
+    MutexLock lock(saves.mutex);
+    if (saves.waiting_bytes >= kMaxWaitingSaveBytes) {
+      postponed_saves_.Increment();
+      return state->cluster.OnNotDeleted(to_delete);
+    }
+    saves.waiting_bytes += region.ByteSizeLong();
+    *saves.waiting.add_put() = region;
+    for (const RegionId id : to_delete) saves.waiting.add_removed(id.value());
+  }
+  SaveWaitingRegions(store_, state);
 }
 
 }  // namespace flotilla::pd

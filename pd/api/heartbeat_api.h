@@ -37,6 +37,7 @@ class HeartbeatApi {
   metrics::Counter& accepted_;
   metrics::Counter& stale_;
   metrics::Counter& malformed_;
+  metrics::Counter& postponed_saves_;
 };
 
 }  // namespace flotilla::pd

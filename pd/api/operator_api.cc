@@ -72,7 +72,7 @@ void OperatorApi::Audit(const LeaderState& state, const steering::v1::StartOpera
 
 void OperatorApi::StartOperator(const steering::v1::StartOperatorRequest& request,
                                 steering::v1::StartOperatorResponse* response, rpc::Done done) {
-  auto state = guard_->EnterBootstrapped(request.header(), response->mutable_header(), done);
+  auto state = guard_->EnterWithRegions(request.header(), response->mutable_header(), done);
   if (state == nullptr) return;
   absl::StatusOr<Operator> op = PlanRequested(*state, request);
   absl::Status status = op.status();
@@ -101,7 +101,7 @@ void OperatorApi::StartOperator(const steering::v1::StartOperatorRequest& reques
 void OperatorApi::GetOperatorPreview(const steering::v1::StartOperatorRequest& request,
                                      steering::v1::StartOperatorResponse* response,
                                      rpc::Done done) {
-  const auto state = guard_->EnterBootstrapped(request.header(), response->mutable_header(), done);
+  const auto state = guard_->EnterWithRegions(request.header(), response->mutable_header(), done);
   if (state == nullptr) return;
   absl::StatusOr<Operator> op = PlanRequested(*state, request);
   const absl::StatusOr<OperatorRecord> record =
@@ -112,7 +112,7 @@ void OperatorApi::GetOperatorPreview(const steering::v1::StartOperatorRequest& r
 
 void OperatorApi::GetOperators(const steering::v1::GetOperatorsRequest& request,
                                steering::v1::GetOperatorsResponse* response, rpc::Done done) {
-  const auto state = guard_->EnterBootstrapped(request.header(), response->mutable_header(), done);
+  const auto state = guard_->EnterWithRegions(request.header(), response->mutable_header(), done);
   if (state == nullptr) return;
   const auto is_wanted = [&request](const OperatorRecord& record) {
     return (request.region_id() == 0 || record.region_id.value() == request.region_id()) &&
@@ -134,7 +134,7 @@ void OperatorApi::GetOperators(const steering::v1::GetOperatorsRequest& request,
 
 void OperatorApi::CancelOperator(const steering::v1::CancelOperatorRequest& request,
                                  steering::v1::CancelOperatorResponse* response, rpc::Done done) {
-  const auto state = guard_->EnterBootstrapped(request.header(), response->mutable_header(), done);
+  const auto state = guard_->EnterWithRegions(request.header(), response->mutable_header(), done);
   if (state == nullptr) return;
   const RegionId region(request.region_id());
   if (!state->operators.Cancel(region, "cancelled by hand")) {

@@ -1,14 +1,18 @@
 #include "pd/api/region_api.h"
 
 #include <algorithm>
+#include <array>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "absl/container/flat_hash_set.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "common/backup/fence.h"
 #include "common/base/key_text.h"
 #include "common/base/status_macros.h"
+#include "common/pdclient/majority.h"
 #include "pd/api/visible_regions.h"
 #include "pd/schedule/placement/placement_rules.h"
 #include "pd/schedule/placement/region_fit.h"
@@ -76,7 +80,9 @@ std::optional<std::string> FirstGap(const KeyRange& range, const std::vector<Reg
   return covered;
 }
 
-void FillSize(const RegionInfo& region, steering::v1::RegionSize* size) {
+void FillSize(const ScheduleView& view, const RegionInfo& region, steering::v1::RegionSize* size) {
+  size->set_wanted_voters(VotersOf(view.directives.rules.At(region.start())));
+  for (std::string& text : ViolationsOf(view, region)) size->add_violations(std::move(text));
   size->set_region_id(region.id().value());
   size->set_approximate_bytes(region.approximate_bytes);
   size->set_approximate_keys(region.approximate_keys);
@@ -90,12 +96,66 @@ void FillSize(const RegionInfo& region, steering::v1::RegionSize* size) {
   size->set_read_keys_per_second(rate(region.keys_read));
 }
 
+// What a summary needs of a store.
+struct StoreTraits {
+  bool is_missed = true;
+  bool is_doubtful = false;
+  // The hashes of its host, node and zone; 0: it lacks that label.
+  std::array<size_t, 3> places = {};
+};
+using TraitsOfStores = absl::flat_hash_map<uint64_t, StoreTraits>;
+
+TraitsOfStores TraitsOf(const Cluster& cluster, const summary::v1::GetRegionsRequest& request) {
+  const std::array<std::string, 3> labels = {"host", "node", "zone"};
+  TraitsOfStores all;
+  cluster.WithView([&](const ClusterView& view) {
+    for (const auto& [id, store] : view.stores) {
+      StoreTraits& traits = all[id.value()];
+      traits.is_missed = !store.IsAlive(view.now) || store.IsUnreachable(view.now);
+      for (size_t i = 0; i < labels.size(); ++i) {
+        const std::string_view place = store.Label(labels[i]);
+        if (!place.empty()) traits.places[i] = std::hash<std::string_view>()(place);
+      }
+    }
+  });
+  for (const uint64_t id : request.doubtful_stores()) all[id].is_doubtful = true;
+  return all;
+}
+
+// See RegionGroup in summary.proto.
+std::string KindOf(const ScheduleView& view, const RegionInfo& region, TraitsOfStores& stores) {
+  absl::InlinedVector<std::pair<int, uint64_t>, 5> peers;
+  std::array<size_t, 3> shared = {};
+  for (const metapb::Peer& peer : region.meta.peers()) {
+    const PeerId id(peer.id());
+    const StoreTraits& store = stores[peer.store_id()];
+    for (size_t i = 0; i < shared.size(); ++i)
+      shared[i] = peers.empty() || shared[i] == store.places[i] ? store.places[i] : 0;
+    const int lag = 2 * region.IsDown(id) + region.IsPending(id);
+    const bool is_named = lag > 0 || store.is_missed || store.is_doubtful;
+    peers.emplace_back(8 * peer.role() + 4 * (peer.id() == region.leader.id()) + lag,
+                       is_named ? peer.store_id() : 0);
+  }
+  std::ranges::sort(peers);
+  std::string kind = absl::StrCat(VotersOf(view.directives.rules.At(region.start())));
+  const auto append = [&kind](int mark, uint64_t number) {
+    kind += static_cast<char>(mark);
+    if (number != 0) absl::StrAppend(&kind, number);
+  };
+  for (const auto& [state, store] : peers) append('A' + state, store);
+  for (const size_t place : shared) append('/', place);
+  for (const std::string& text : ViolationsOf(view, region)) kind += text;
+  if (!backup::IsFenced(region.meta)) return kind;
+  const backup::v1::Fence fence = backup::FenceOf(region.meta);
+  return absl::StrCat(kind, " fence ", static_cast<int>(fence.phase()), fence.backup_id());
+}
+
 }  // namespace
 
 void RegionApi::GetRegion(const pdpb::GetRegionRequest& request, pdpb::GetRegionResponse* response,
                           rpc::Admitted call) {
   const auto state =
-      guard_->EnterBootstrapped(request.header(), response->mutable_header(), call.done);
+      guard_->EnterWithRegions(request.header(), response->mutable_header(), call.done);
   if (state == nullptr) return;
   const VisibleRegions visible(&state->cluster, call.caller.get());
   AnswerRegion(visible.GetRegionByKey(request.region_key()), response, std::move(call.done));
@@ -104,7 +164,7 @@ void RegionApi::GetRegion(const pdpb::GetRegionRequest& request, pdpb::GetRegion
 void RegionApi::GetPrevRegion(const pdpb::GetRegionRequest& request,
                               pdpb::GetRegionResponse* response, rpc::Admitted call) {
   const auto state =
-      guard_->EnterBootstrapped(request.header(), response->mutable_header(), call.done);
+      guard_->EnterWithRegions(request.header(), response->mutable_header(), call.done);
   if (state == nullptr) return;
   const VisibleRegions visible(&state->cluster, call.caller.get());
   AnswerRegion(visible.GetPreviousRegion(request.region_key()), response, std::move(call.done));
@@ -113,7 +173,7 @@ void RegionApi::GetPrevRegion(const pdpb::GetRegionRequest& request,
 void RegionApi::GetRegionByID(const pdpb::GetRegionByIDRequest& request,
                               pdpb::GetRegionResponse* response, rpc::Admitted call) {
   const auto state =
-      guard_->EnterBootstrapped(request.header(), response->mutable_header(), call.done);
+      guard_->EnterWithRegions(request.header(), response->mutable_header(), call.done);
   if (state == nullptr) return;
   const VisibleRegions visible(&state->cluster, call.caller.get());
   AnswerRegion(visible.GetRegion(RegionId(request.region_id())), response, std::move(call.done));
@@ -122,7 +182,7 @@ void RegionApi::GetRegionByID(const pdpb::GetRegionByIDRequest& request,
 void RegionApi::QueryRegion(const pdpb::QueryRegionRequest& request,
                             pdpb::QueryRegionResponse* response, rpc::Admitted call) {
   const auto state =
-      guard_->EnterBootstrapped(request.header(), response->mutable_header(), call.done);
+      guard_->EnterWithRegions(request.header(), response->mutable_header(), call.done);
   if (state == nullptr) return;
   const VisibleRegions visible(&state->cluster, call.caller.get());
   const auto add = [response](const RegionPtr& region) -> uint64_t {
@@ -145,7 +205,7 @@ void RegionApi::QueryRegion(const pdpb::QueryRegionRequest& request,
 void RegionApi::ScanRegions(const pdpb::ScanRegionsRequest& request,
                             pdpb::ScanRegionsResponse* response, rpc::Admitted call) {
   const auto state =
-      guard_->EnterBootstrapped(request.header(), response->mutable_header(), call.done);
+      guard_->EnterWithRegions(request.header(), response->mutable_header(), call.done);
   if (state == nullptr) return;
   const VisibleRegions visible(&state->cluster, call.caller.get());
   const KeyRange range{request.start_key(), request.end_key()};
@@ -166,7 +226,7 @@ void RegionApi::ScanRegions(const pdpb::ScanRegionsRequest& request,
 void RegionApi::BatchScanRegions(const pdpb::BatchScanRegionsRequest& request,
                                  pdpb::BatchScanRegionsResponse* response, rpc::Admitted call) {
   const auto state =
-      guard_->EnterBootstrapped(request.header(), response->mutable_header(), call.done);
+      guard_->EnterWithRegions(request.header(), response->mutable_header(), call.done);
   if (state == nullptr) return;
   const VisibleRegions visible(&state->cluster, call.caller.get());
   const absl::StatusOr<std::vector<KeyRange>> ranges = MergedRanges(request);
@@ -202,7 +262,7 @@ void RegionApi::BatchScanRegions(const pdpb::BatchScanRegionsRequest& request,
 void RegionApi::GetRegionSizes(const steering::v1::GetRegionSizesRequest& request,
                                steering::v1::GetRegionSizesResponse* response, rpc::Admitted call) {
   const auto state =
-      guard_->EnterBootstrapped(request.header(), response->mutable_header(), call.done);
+      guard_->EnterWithRegions(request.header(), response->mutable_header(), call.done);
   if (state == nullptr) return;
   const VisibleRegions visible(&state->cluster, call.caller.get());
   const KeyRange range{request.start_key(), request.end_key()};
@@ -210,19 +270,57 @@ void RegionApi::GetRegionSizes(const steering::v1::GetRegionSizesRequest& reques
   if (!range.IsEmpty()) regions = visible.ScanRegions(range, kSizesPerPage);
   state->coordinator->LookAtEach(regions, [&](const ScheduleView& view, const RegionInfo& region) {
     if (!region.HasLeader() || VisibleRegions::IsStandIn(region)) return;
-    steering::v1::RegionSize* const size = response->add_regions();
-    FillSize(region, size);
-    size->set_wanted_voters(VotersOf(view.directives.rules.At(region.start())));
-    for (std::string& text : ViolationsOf(view, region)) size->add_violations(std::move(text));
+    FillSize(view, region, response->add_regions());
   });
   if (regions.size() == kSizesPerPage) response->set_next_key(regions.back()->end());
+  std::move(call.done)(absl::OkStatus());
+}
+
+void RegionApi::GetSummary(const summary::v1::GetRegionsRequest& request,
+                           summary::v1::GetRegionsResponse* response, rpc::Admitted call) {
+  const auto state =
+      guard_->EnterWithRegions(request.header(), response->mutable_header(), call.done);
+  if (state == nullptr) return;
+  const VisibleRegions visible(&state->cluster, call.caller.get());
+  const std::vector<RegionPtr> regions =
+      visible.ScanRegions({request.start_key(), ""}, kSummarizedPerPage);
+  TraitsOfStores stores = TraitsOf(state->cluster, request);
+  const absl::flat_hash_set<uint64_t> wanted(request.wanted_regions().begin(),
+                                             request.wanted_regions().end());
+  absl::flat_hash_map<std::string, summary::v1::RegionGroup*> groups;
+  const std::string* covered = &request.start_key();
+  state->coordinator->LookAtEach(regions, [&](const ScheduleView& view, const RegionInfo& region) {
+    if (region.start() > *std::exchange(covered, &region.end()))
+      response->add_after_gaps(region.meta.id());
+    const auto runs = [&](const metapb::Peer& peer) { return !stores[peer.store_id()].is_missed; };
+    const bool is_single = wanted.contains(region.meta.id()) || VisibleRegions::IsStandIn(region) ||
+                           (request.wants_unavailable() && !HasMajority(region.meta, runs));
+    const std::string kind = is_single ? "" : KindOf(view, region, stores);
+    summary::v1::RegionGroup*& group = groups[kind];
+    if (group == nullptr || is_single) {
+      group = response->add_groups();
+      group->set_kind(kind);
+      FillRegion(region, group->mutable_example());
+      if (region.HasLeader() && !VisibleRegions::IsStandIn(region))
+        FillSize(view, region, group->mutable_size());
+    }
+    group->set_count(group->count() + 1);
+    if (VisibleRegions::IsStandIn(region)) return;
+    response->set_approximate_bytes(response->approximate_bytes() + region.approximate_bytes);
+    response->set_approximate_keys(response->approximate_keys() + region.approximate_keys);
+  });
+  if (regions.size() == kSummarizedPerPage) {
+    response->set_next_key(*covered);
+  } else if (regions.empty() || !covered->empty()) {
+    response->add_after_gaps(0);
+  }
   std::move(call.done)(absl::OkStatus());
 }
 
 void RegionApi::GetHotKeys(const steering::v1::GetHotKeysRequest& request,
                            steering::v1::GetHotKeysResponse* response, rpc::Admitted call) {
   const auto state =
-      guard_->EnterBootstrapped(request.header(), response->mutable_header(), call.done);
+      guard_->EnterWithRegions(request.header(), response->mutable_header(), call.done);
   if (state == nullptr) return;
   const VisibleRegions visible(&state->cluster, call.caller.get());
   for (registry::v1::HotKey& key : state->hot_keys.Get()) {
@@ -233,7 +331,7 @@ void RegionApi::GetHotKeys(const steering::v1::GetHotKeysRequest& request,
 
 void RegionApi::GetRingPlan(const steering::v1::GetRingPlanRequest& request,
                             steering::v1::GetRingPlanResponse* response, rpc::Done done) {
-  const auto state = guard_->EnterBootstrapped(request.header(), response->mutable_header(), done);
+  const auto state = guard_->EnterWithRegions(request.header(), response->mutable_header(), done);
   if (state == nullptr) return;
   const auto plan = PlanRing(state->cluster, *state->directives.Get(), request);
   if (!plan.ok())

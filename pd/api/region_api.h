@@ -6,12 +6,15 @@
 #define FLOTILLA_PD_API_REGION_API_H_
 
 #include "flotilla/steering.pb.h"
+#include "flotilla/summary.pb.h"
 #include "pd/api/request_guard.h"
 
 namespace flotilla::pd {
 
 // The most regions in one response of GetRegionSizes.
 inline constexpr size_t kSizesPerPage = 10'000;
+// A summary's page holds up the timestamps on its thread for about two milliseconds.
+inline constexpr size_t kSummarizedPerPage = 2048;
 
 class RegionApi {
  public:
@@ -37,6 +40,8 @@ class RegionApi {
                         pdpb::BatchScanRegionsResponse* response, rpc::Admitted call);
   void GetRegionSizes(const steering::v1::GetRegionSizesRequest& request,
                       steering::v1::GetRegionSizesResponse* response, rpc::Admitted call);
+  void GetSummary(const summary::v1::GetRegionsRequest& request,
+                  summary::v1::GetRegionsResponse* response, rpc::Admitted call);
   void GetHotKeys(const steering::v1::GetHotKeysRequest& request,
                   steering::v1::GetHotKeysResponse* response, rpc::Admitted call);
   void GetRingPlan(const steering::v1::GetRingPlanRequest& request,

@@ -44,7 +44,7 @@ audit::v1::Entry DescribeLoss(const pdpb::RequestHeader& caller, const LeaderSta
 
 void RepairApi::DeclareLost(const repair::v1::DeclareLostRequest& request,
                             repair::v1::DeclareLostResponse* response, rpc::Done done) {
-  auto state = guard_->EnterBootstrapped(request.header(), response->mutable_header(), done);
+  auto state = guard_->EnterWithRegions(request.header(), response->mutable_header(), done);
   if (state == nullptr) return;
   const StoreId id(request.store_id());
   absl::Status status;
@@ -65,7 +65,7 @@ void RepairApi::DeclareLost(const repair::v1::DeclareLostRequest& request,
 
 void RepairApi::GiveUpStores(const recovery::v1::GiveUpStoresRequest& request,
                              recovery::v1::GiveUpStoresResponse* response, rpc::Done done) {
-  auto state = guard_->EnterBootstrapped(request.header(), response->mutable_header(), done);
+  auto state = guard_->EnterWithRegions(request.header(), response->mutable_header(), done);
   if (state == nullptr) return;
   absl::Status status;
   state->cluster.WithView([&](const ClusterView& view) {
@@ -136,7 +136,7 @@ absl::StatusOr<Operator> RepairApi::Plan(LeaderState& state, RegionId region_id,
 
 void RepairApi::RebuildReplica(const repair::v1::RebuildReplicaRequest& request,
                                repair::v1::RebuildReplicaResponse* response, rpc::Done done) {
-  auto state = guard_->EnterBootstrapped(request.header(), response->mutable_header(), done);
+  auto state = guard_->EnterWithRegions(request.header(), response->mutable_header(), done);
   if (state == nullptr) return;
   const StoreId store(request.store_id());
   absl::StatusOr<Operator> op = Plan(*state, RegionId(request.region_id()), store);
@@ -170,7 +170,7 @@ void RepairApi::RebuildReplica(const repair::v1::RebuildReplicaRequest& request,
 
 void RepairApi::ReportCheck(const repair::v1::ReportCheckRequest& request,
                             repair::v1::ReportCheckResponse* response, rpc::Done done) {
-  auto state = guard_->EnterBootstrapped(request.header(), response->mutable_header(), done);
+  auto state = guard_->EnterWithRegions(request.header(), response->mutable_header(), done);
   if (state == nullptr) return;
   const Comparison& comparison = request.comparison();
   const RegionId region(comparison.region().id());
@@ -191,7 +191,7 @@ void RepairApi::ReportCheck(const repair::v1::ReportCheckRequest& request,
 
 void RepairApi::GetChecks(const repair::v1::GetChecksRequest& request,
                           repair::v1::GetChecksResponse* response, rpc::Done done) {
-  auto state = guard_->EnterBootstrapped(request.header(), response->mutable_header(), done);
+  auto state = guard_->EnterWithRegions(request.header(), response->mutable_header(), done);
   if (state == nullptr) return;
   const auto findings = store_->reader().Findings();
   if (!findings.ok()) return std::move(done)(findings.status());

@@ -60,6 +60,17 @@ std::shared_ptr<LeaderState> RequestGuard::EnterBootstrapped(const pdpb::Request
   return nullptr;
 }
 
+std::shared_ptr<LeaderState> RequestGuard::EnterWithRegions(const pdpb::RequestHeader& request,
+                                                            pdpb::ResponseHeader* response,
+                                                            rpc::Done& done) const {
+  std::shared_ptr<LeaderState> state = EnterBootstrapped(request, response, done);
+  if (state == nullptr) return nullptr;
+  absl::Status status = CheckHasRegions(*state);
+  if (status.ok()) return state;
+  std::move(done)(std::move(status));
+  return nullptr;
+}
+
 void SetHeaderError(pdpb::ResponseHeader* header, pdpb::ErrorType type, std::string_view message) {
   header->mutable_error()->set_type(type);
   header->mutable_error()->set_message(std::string(message));

@@ -29,6 +29,10 @@ class RequestGuard {
   std::shared_ptr<LeaderState> EnterBootstrapped(const pdpb::RequestHeader& request,
                                                  pdpb::ResponseHeader* response,
                                                  rpc::Done& done) const;
+  // Like EnterBootstrapped, but also null, with Unavailable, until the regions are loaded.
+  std::shared_ptr<LeaderState> EnterWithRegions(const pdpb::RequestHeader& request,
+                                                pdpb::ResponseHeader* response,
+                                                rpc::Done& done) const;
 
   bool StillLeads(const LeaderState& state) const { return leadership_->StillLeads(state); }
   absl::Status CheckClusterId(const LeaderState& state, const pdpb::RequestHeader& request) const;

@@ -1,6 +1,7 @@
 #include "pd/api/split_api.h"
 
 #include <algorithm>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -103,11 +104,65 @@ absl::Status CheckOwns(const auth::Caller* caller, const Cluster& cluster,
   return absl::OkStatus();
 }
 
+// Starts the operators that scatter regions. New replicas need ids, which may arrive later and on
+// other threads, so it reports once the last callback has released it.
+class Scattering {
+ public:
+  using OnFailed = absl::AnyInvocable<void(const std::vector<RegionId>&) &&>;
+
+  static void Run(const std::shared_ptr<LeaderState>& state, std::vector<RegionId> ids,
+                  OnFailed done) {
+    const auto self = std::make_shared<Scattering>(std::move(done));
+    std::ranges::sort(ids);
+    ids.erase(std::unique(ids.begin(), ids.end()), ids.end());
+    for (size_t next = 0; next < ids.size();) {
+      std::vector<Operator> operators;
+      state->coordinator->Look([&](const ScheduleView& view) {
+        std::vector<RegionPtr> regions;
+        for (; next < ids.size() && regions.size() < kMaxScattered; ++next) {
+          RegionPtr region = view.cluster.regions.Find(ids[next]);
+          if (region != nullptr && region->HasLeader()) {
+            regions.push_back(std::move(region));
+          } else {
+            self->Fail(ids[next]);
+          }
+        }
+        operators = Scatter(view, regions);
+      });
+      uint32_t wanted = 0;
+      for (const Operator& op : operators) wanted += WantedIds(op);
+      auto start = [self, state, operators = std::move(operators)](
+                       const absl::StatusOr<uint64_t>& first) mutable {
+        uint64_t id = first.value_or(0);
+        for (Operator& op : operators) {
+          const RegionId region = op.region_id;
+          const bool has_ids = GiveIds(op, [&] { return PeerId(first.ok() ? id++ : 0); });
+          if (!has_ids || !state->operators.Add(std::move(op)).ok()) self->Fail(region);
+        }
+      };
+      wanted == 0 ? start(0) : state->ids->Allocate(wanted, std::move(start));
+    }
+  }
+
+  explicit Scattering(OnFailed done) : done_(std::move(done)) {}
+  ~Scattering() { std::move(done_)(failed_); }
+
+ private:
+  void Fail(RegionId region) {
+    MutexLock lock(mutex_);
+    failed_.push_back(region);
+  }
+
+  OnFailed done_;
+  Mutex mutex_;
+  std::vector<RegionId> failed_ ABSL_GUARDED_BY(mutex_);
+};
+
 }  // namespace
 
 void SplitApi::AskBatchSplit(const pdpb::AskBatchSplitRequest& request,
                              pdpb::AskBatchSplitResponse* response, rpc::Done done) {
-  const auto state = guard_->EnterBootstrapped(request.header(), response->mutable_header(), done);
+  const auto state = guard_->EnterWithRegions(request.header(), response->mutable_header(), done);
   if (state == nullptr) return;
   if (absl::Status status = CheckAsk(*state, request); !status.ok()) {
     return FinishWithError(status, response->mutable_header(), std::move(done));
@@ -142,7 +197,7 @@ void SplitApi::AskBatchSplit(const pdpb::AskBatchSplitRequest& request,
 
 void SplitApi::ReportBatchSplit(const pdpb::ReportBatchSplitRequest& request,
                                 pdpb::ReportBatchSplitResponse* response, rpc::Done done) {
-  const auto state = guard_->EnterBootstrapped(request.header(), response->mutable_header(), done);
+  const auto state = guard_->EnterWithRegions(request.header(), response->mutable_header(), done);
   if (state == nullptr) return;
   std::move(done)(absl::OkStatus());
 }
@@ -150,7 +205,7 @@ void SplitApi::ReportBatchSplit(const pdpb::ReportBatchSplitRequest& request,
 template <typename Request, typename Response, typename OnSplit>
 void SplitApi::SplitThen(const Request& request, Response* response, rpc::Done done,
                          OnSplit on_split) {
-  const auto state = guard_->EnterBootstrapped(request.header(), response->mutable_header(), done);
+  const auto state = guard_->EnterWithRegions(request.header(), response->mutable_header(), done);
   if (state == nullptr) return;
   absl::StatusOr<std::vector<std::string>> keys = CheckedKeys(request.split_keys());
   if (!keys.ok()) {
@@ -166,37 +221,24 @@ void SplitApi::SplitThen(const Request& request, Response* response, rpc::Done d
         if (!outcome.ok()) return std::move(done)(outcome.status());
         note.Add("new", "", DescribeNewRegions(state->cluster, boundaries));
         RecordAudit(store_, *state, note.Take());
-        on_split(*state, *outcome, Percentage(outcome->finished_keys, count));
         for (const RegionId region : outcome->regions) response->add_regions_id(region.value());
-        std::move(done)(absl::OkStatus());
+        on_split(state, *outcome, Percentage(outcome->finished_keys, count), std::move(done));
       });
 }
 
 void SplitApi::SplitRegions(const pdpb::SplitRegionsRequest& request,
                             pdpb::SplitRegionsResponse* response, rpc::Done done) {
   SplitThen(request, response, std::move(done),
-            [response](LeaderState&, const SplitOutcome&, uint64_t percentage) {
+            [response](const auto&, const SplitOutcome&, uint64_t percentage, rpc::Done finish) {
               response->set_finished_percentage(percentage);
+              std::move(finish)(absl::OkStatus());
             });
-}
-
-std::vector<RegionId> SplitApi::Scatter(LeaderState& state, const std::vector<RegionId>& regions) {
-  std::vector<RegionId> failed;
-  for (const RegionId id : regions) {
-    std::optional<Operator> op;
-    state.coordinator->Look([&](const ScheduleView& view) {
-      const RegionPtr region = view.cluster.regions.Find(id);
-      if (region != nullptr && region->HasLeader()) op = ScatterLeader(view, *region);
-    });
-    if (!op.has_value() || !state.operators.Add(*std::move(op)).ok()) failed.push_back(id);
-  }
-  return failed;
 }
 
 void SplitApi::ScatterRegion(const pdpb::ScatterRegionRequest& request,
                              pdpb::ScatterRegionResponse* response, rpc::Admitted call) {
   rpc::Done& done = call.done;
-  const auto state = guard_->EnterBootstrapped(request.header(), response->mutable_header(), done);
+  const auto state = guard_->EnterWithRegions(request.header(), response->mutable_header(), done);
   if (state == nullptr) return;
   std::vector<RegionId> regions;
   for (const uint64_t id : request.regions_id()) regions.emplace_back(id);
@@ -213,27 +255,35 @@ void SplitApi::ScatterRegion(const pdpb::ScatterRegionRequest& request,
   if (absl::Status status = CheckOwns(call.caller.get(), state->cluster, regions); !status.ok()) {
     return std::move(done)(std::move(status));
   }
-  const std::vector<RegionId> failed = Scatter(*state, regions);
-  for (const RegionId id : failed) response->add_failed_regions_id(id.value());
-  response->set_finished_percentage(Percentage(regions.size() - failed.size(), regions.size()));
-  std::move(done)(absl::OkStatus());
+  Scattering::Run(
+      state, regions,
+      [response, all = regions.size(), done = std::move(done)](const auto& failed) mutable {
+        for (const RegionId id : failed) response->add_failed_regions_id(id.value());
+        response->set_finished_percentage(Percentage(all - failed.size(), all));
+        std::move(done)(absl::OkStatus());
+      });
 }
 
 void SplitApi::SplitAndScatterRegions(const pdpb::SplitAndScatterRegionsRequest& request,
                                       pdpb::SplitAndScatterRegionsResponse* response,
                                       rpc::Done done) {
   SplitThen(request, response, std::move(done),
-            [this, response](LeaderState& state, const SplitOutcome& outcome, uint64_t percentage) {
+            [response](const auto& state, const SplitOutcome& outcome, uint64_t percentage,
+                       rpc::Done finish) {
               response->set_split_finished_percentage(percentage);
-              const std::vector<RegionId> failed = Scatter(state, outcome.regions);
-              response->set_scatter_finished_percentage(
-                  Percentage(outcome.regions.size() - failed.size(), outcome.regions.size()));
+              Scattering::Run(
+                  state, outcome.regions,
+                  [response, all = outcome.regions.size(),
+                   finish = std::move(finish)](const auto& failed) mutable {
+                    response->set_scatter_finished_percentage(Percentage(all - failed.size(), all));
+                    std::move(finish)(absl::OkStatus());
+                  });
             });
 }
 
 void SplitApi::GetOperator(const pdpb::GetOperatorRequest& request,
                            pdpb::GetOperatorResponse* response, rpc::Done done) {
-  const auto state = guard_->EnterBootstrapped(request.header(), response->mutable_header(), done);
+  const auto state = guard_->EnterWithRegions(request.header(), response->mutable_header(), done);
   if (state == nullptr) return;
   const std::optional<OperatorRecord> record =
       state->operators.Status(RegionId(request.region_id()));

@@ -38,7 +38,7 @@ class SplitApi {
   // many are.
   void SplitRegions(const pdpb::SplitRegionsRequest& request, pdpb::SplitRegionsResponse* response,
                     rpc::Done done);
-  // Spreads the regions' leaders over the stores of their peers; the peers stay where they are.
+  // Begins to spread the regions' replicas over the stores, or else their leaders.
   void ScatterRegion(const pdpb::ScatterRegionRequest& request,
                      pdpb::ScatterRegionResponse* response, rpc::Admitted call);
   void SplitAndScatterRegions(const pdpb::SplitAndScatterRegionsRequest& request,
@@ -49,12 +49,10 @@ class SplitApi {
                    rpc::Done done);
 
  private:
-  // Cuts at the request's keys; then `on_split`(leader state, outcome, percentage of the keys)
-  // fills in the response.
+  // Cuts at the request's keys; then `on_split`(leader state, outcome, percentage of the keys,
+  // done) completes the response.
   template <typename Request, typename Response, typename OnSplit>
   void SplitThen(const Request& request, Response* response, rpc::Done done, OnSplit on_split);
-  // The regions for which no operator could be made.
-  std::vector<RegionId> Scatter(LeaderState& state, const std::vector<RegionId>& regions);
 
   const RequestGuard* const guard_;
   MetaStore* const store_;

@@ -129,7 +129,7 @@ class RemovalTurn {
 
 void StoreSteeringApi::GetStores(const steering::v1::GetStoresRequest& request,
                                  steering::v1::GetStoresResponse* response, rpc::Done done) {
-  const auto state = guard_->EnterBootstrapped(request.header(), response->mutable_header(), done);
+  const auto state = guard_->EnterWithRegions(request.header(), response->mutable_header(), done);
   if (state == nullptr) return;
   state->coordinator->Look([&](const ScheduleView& view) {
     for (const auto& [id, store] : view.cluster.stores) {
@@ -138,7 +138,11 @@ void StoreSteeringApi::GetStores(const steering::v1::GetStoresRequest& request,
       if (wanted) Fill(view, store, response->add_stores());
     }
   });
-  if (request.store_id() == 0) *response->mutable_health() = state->cluster.Health();
+  if (request.store_id() == 0) {
+    liveness::v1::HealthReport& health = *response->mutable_health() = state->cluster.Health();
+    for (auto& note : state->coordinator->log().backlog().notes)
+      *health.add_placement() = std::move(note);
+  }
   if (request.store_id() != 0 && response->stores().empty()) {
     SetHeaderError(response->mutable_header(), pdpb::ENTRY_NOT_FOUND,
                    absl::StrCat("store ", request.store_id(), " does not exist"));
@@ -148,7 +152,7 @@ void StoreSteeringApi::GetStores(const steering::v1::GetStoresRequest& request,
 
 void StoreSteeringApi::UpdateStore(const steering::v1::UpdateStoreRequest& request,
                                    steering::v1::UpdateStoreResponse* response, rpc::Done done) {
-  const auto state = guard_->EnterBootstrapped(request.header(), response->mutable_header(), done);
+  const auto state = guard_->EnterWithRegions(request.header(), response->mutable_header(), done);
   if (state == nullptr) return;
   const StoreId id(request.store_id());
   const StoreInfo known = state->cluster.GetStore(id).value_or(StoreInfo());
@@ -182,7 +186,7 @@ void StoreSteeringApi::UpdateStore(const steering::v1::UpdateStoreRequest& reque
 
 void StoreSteeringApi::RemoveStore(const steering::v1::RemoveStoreRequest& request,
                                    steering::v1::RemoveStoreResponse* response, rpc::Done done) {
-  const auto state = guard_->EnterBootstrapped(request.header(), response->mutable_header(), done);
+  const auto state = guard_->EnterWithRegions(request.header(), response->mutable_header(), done);
   if (state == nullptr) return;
   const StoreId id(request.store_id());
   const auto turn = std::make_shared<RemovalTurn>(is_removing_);

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/container/flat_hash_set.h"
 #include "absl/strings/ascii.h"
 #include "common/backup/fence.h"
 #include "common/pdclient/majority.h"
@@ -35,6 +36,8 @@ void DescribeStores(const ClusterView& view, const Influence& influence,
     gauge("flotilla_pd_store_leaders", "Regions led by the store", regions.led.size());
     gauge("flotilla_pd_store_region_bytes", "Approximate size of the store's replicas in bytes",
           regions.bytes);
+    gauge("flotilla_pd_store_partners", "Stores with which the store shares regions",
+          regions.partners.size());
     const auto changes = influence.stores.find(id);
     gauge(
         "flotilla_pd_store_leader_transfer_limit",
@@ -63,17 +66,13 @@ struct RegionProblems {
   size_t restoring = 0;
 };
 
-void Judge(const ClusterView& view, const PlacementRules& rules, const RegionInfo& region,
-           RegionProblems& problems) {
-  const auto is_alive = [&view](uint64_t store) {
-    const auto it = view.stores.find(StoreId(store));
-    return it != view.stores.end() && it->second.IsAlive(view.now);
-  };
+void Judge(const absl::flat_hash_set<uint64_t>& alive, const PlacementRules& rules,
+           const RegionInfo& region, RegionProblems& problems) {
   size_t voters = 0;
   for (const metapb::Peer& peer : region.meta.peers()) voters += peer.role() != metapb::Learner;
-  problems.leaderless += !region.HasLeader() || !is_alive(region.leader.store_id());
+  problems.leaderless += !region.HasLeader() || !alive.contains(region.leader.store_id());
   problems.without_majority += !HasMajority(
-      region.meta, [&](const metapb::Peer& peer) { return is_alive(peer.store_id()); });
+      region.meta, [&](const metapb::Peer& peer) { return alive.contains(peer.store_id()); });
   problems.thin += voters < VotersOf(rules.At(region.start()));
   problems.catching_up += !region.down_peers.empty() || !region.pending_peers.empty();
   problems.restoring +=
@@ -83,14 +82,19 @@ void Judge(const ClusterView& view, const PlacementRules& rules, const RegionInf
 void DescribeRegions(const LeaderState& state, metrics::Samples& samples) {
   const std::shared_ptr<const Directives> directives = state.directives.Get();
   RegionProblems problems;
-  RegionId last;
-  for (bool more = true; more;) {
-    state.cluster.WithView([&](const ClusterView& view) {
-      const std::vector<RegionPtr> batch = view.regions.NextById(last, kRegionsAtOnce);
-      for (const RegionPtr& region : batch) Judge(view, directives->rules, *region, problems);
-      more = batch.size() == kRegionsAtOnce;
-      if (more) last = batch.back()->id();
-    });
+  absl::flat_hash_set<uint64_t> alive;
+  state.cluster.WithView([&](const ClusterView& view) {
+    for (const auto& [id, store] : view.stores) {
+      if (store.IsAlive(view.now)) alive.insert(id.value());
+    }
+  });
+  for (RegionId last;;) {
+    std::vector<RegionPtr> batch;
+    state.cluster.WithView(
+        [&](const ClusterView& view) { batch = view.regions.NextById(last, kRegionsAtOnce); });
+    for (const RegionPtr& region : batch) Judge(alive, directives->rules, *region, problems);
+    if (batch.size() < kRegionsAtOnce) break;
+    last = batch.back()->id();
   }
   samples.AddGauge("flotilla_pd_regions", "Regions in the cluster",
                    static_cast<double>(state.cluster.region_count()));
@@ -157,6 +161,8 @@ void DescribeCluster(const LeaderState& state, metrics::Samples& samples) {
     samples.AddGauge("flotilla_pd_gc_held_back", "1 for the cause of the lag of garbage collection",
                      cause == state.gc.cause() ? 1 : 0, {{"cause", std::string(cause)}});
   }
+  samples.AddGauge("flotilla_pd_queued_repairs", "Regions in the queue for repairs and drains",
+                   static_cast<double>(state.coordinator->log().backlog().queued_repairs));
   DescribeOperators(state.operators, samples);
 }
 

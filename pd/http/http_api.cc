@@ -91,6 +91,8 @@ void HttpApi::BindLeader(http::Server& server, const std::string& prefix,
         return Outcome(status, "");
       const State state = parts_.leadership->Current();
       if (state == nullptr) return NotLeader(request);
+      if (const absl::Status status = CheckHasRegions(*state); !status.ok())
+        return Outcome(status, "");
       Page answer = route.page({request, state, admin_});
       return answer.ok() ? *std::move(answer) : Outcome(answer.status(), "");
     });
@@ -255,7 +257,7 @@ void HttpApi::Describe(metrics::Samples& samples) const {
   }
   samples.AddGauge("flotilla_pd_members_silent", "PD members that do not respond to the leader",
                    silent);
-  DescribeCluster(*state, samples);
+  if (state->has_regions) DescribeCluster(*state, samples);
 }
 
 }  // namespace flotilla::pd

@@ -27,6 +27,14 @@
 
 namespace flotilla::pd {
 
+// The proposals that store regions, and the regions that wait for the next one.
+struct RegionSaves {
+  Mutex mutex;
+  size_t in_flight ABSL_GUARDED_BY(mutex) = 0;
+  meta::v1::UpdateRegions waiting ABSL_GUARDED_BY(mutex);
+  size_t waiting_bytes ABSL_GUARDED_BY(mutex) = 0;
+};
+
 struct LeaderState {
   // `store` must outlive the state.
   LeaderState(Term its_term, const env::Clock* clock, const ScheduleConfig& schedule,
@@ -54,6 +62,8 @@ struct LeaderState {
   ClusterId cluster_id;
   // Set once the cluster is bootstrapped; before it there are no stores and no regions.
   std::atomic<bool> bootstrapped{false};
+  // Until it is set, `cluster` has only some of the stored regions.
+  std::atomic<bool> has_regions{false};
   // The cluster's (cluster_version.h).
   std::atomic<Release> version{kRelease0_1};
   Cluster cluster;
@@ -68,6 +78,7 @@ struct LeaderState {
   DirectiveSource directive_source;
   CheckLog checks;
   HeartbeatStreams streams;
+  RegionSaves saves;
   // Made after the state itself, whose weak reference their callbacks hold.
   std::unique_ptr<TsoOracle> tso;
   std::unique_ptr<IdAllocator> ids;

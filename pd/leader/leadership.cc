@@ -61,6 +61,11 @@ void VersionKeeper::Tick(const std::shared_ptr<LeaderState>& state) {
 
 absl::Status NotLeaderStatus() { return absl::UnavailableError("not leader"); }
 
+absl::Status CheckHasRegions(const LeaderState& state) {
+  if (state.has_regions) return absl::OkStatus();
+  return absl::UnavailableError("PD's new leader is still loading the regions");
+}
+
 Leadership::Leadership(const env::Clock* clock, env::Random random,
                        const LeadershipOptions& options, MetaStore* store,
                        std::shared_ptr<const multiraft::LeaderLease> lease)
@@ -97,6 +102,8 @@ void Leadership::OnStepDown() {
     withdrawn->ids->Close(NotLeaderStatus());
     withdrawn->coordinator->splits().Close(NotLeaderStatus());
     withdrawn->streams.Close(NotLeaderStatus());
+    // Freeing many regions takes long, so the stage must hold the last reference.
+    withdrawn.reset();
   }
   inbox_.PushCompletion(SteppedDown{});
 }
@@ -125,6 +132,11 @@ bool Leadership::RunOnce() {
     next_run_.reset();
     return false;
   }
+  if (state_ != nullptr && !state_->has_regions) {
+    LoadPageOfRegions(*state_);
+    HandOnIfSilent(clock_->Now());
+    return true;
+  }
   const env::Instant now = clock_->Now();
   if (next_run_.has_value() && now < *next_run_) return false;
   if (state_ == nullptr) {
@@ -143,7 +155,7 @@ bool Leadership::RunOnce() {
     }
     HandOnIfSilent(now);
   }
-  return false;
+  return state_ != nullptr && !state_->has_regions;
 }
 
 void Leadership::HandOnIfSilent(env::Instant now) {
@@ -204,9 +216,6 @@ void Leadership::Lead(const meta::v1::ClusterMeta& cluster) {
     state->cluster.PutSettings(StoreId(store.id()),
                                FromProto(MustRead(reader.StoreSettings(store.id()))));
   }
-  for (metapb::Region& region : MustRead(reader.Regions())) {
-    state->cluster.LoadRegion(RegionFromMeta(std::move(region)));
-  }
   AddCallbacks(state, cluster);
   // The last leader saved its limit at most one window ahead of its timestamps.
   const int64_t now_ms = state->tso->PhysicalNow();
@@ -218,6 +227,12 @@ void Leadership::Lead(const meta::v1::ClusterMeta& cluster) {
     state->coordinator->splits().AddBorders(state->directive_source.AddKeyspace(keyspace));
   }
   state->directive_source.Refresh();
+  // Rings are counted as their regions are loaded, rather than later under the cluster's lock.
+  state->cluster.WithView([directives = state->directives.Get()](const ClusterView& view) {
+    for (const auto& [keyspace, ring] : directives->rings) view.regions.CensusOf(ring);
+  });
+  next_region_ = 0;
+  LoadPageOfRegions(*state);
   // Before any request: a new cluster begins with its own release.
   version_keeper_.Tick(state);
   {
@@ -226,8 +241,19 @@ void Leadership::Lead(const meta::v1::ClusterMeta& cluster) {
     published_ = state;
   }
   state_ = state;
-  LOG_INFO("PD leader: leads cluster {} in term {}: {} stores, {} regions", state->cluster_id,
-           state->term, state->cluster.Stores().size(), state->cluster.region_count());
+}
+
+void Leadership::LoadPageOfRegions(LeaderState& state) {
+  std::vector<metapb::Region> page =
+      MustRead(store_->reader().Regions(next_region_, kRegionsLoadedAtOnce));
+  for (metapb::Region& region : page) {
+    next_region_ = region.id() + 1;
+    state.cluster.LoadRegion(RegionFromMeta(std::move(region)));
+  }
+  if (page.size() == kRegionsLoadedAtOnce && next_region_ != 0) return;
+  state.has_regions = true;
+  LOG_INFO("PD leader: leads cluster {} in term {}: {} stores, {} regions", state.cluster_id,
+           state.term, state.cluster.Stores().size(), state.cluster.region_count());
 }
 
 void Leadership::AddCallbacks(const std::shared_ptr<LeaderState>& state,

@@ -4,6 +4,7 @@
 //   1. Raft elects this member; once everything committed before is applied, OnLeaderReady(term).
 //   2. The stage makes sure that the cluster has an id: the first leader ever proposes one.
 //   3. It builds the LeaderState from the stored metadata and publishes it: requests are answered.
+//      Those about regions are refused until all regions are loaded, a page at a time.
 //   4. While it leads, the stage runs the coordinator's ticks.
 //   5. A leader may have no lease for the rest of its term, because a leadership transfer was begun
 //      and failed (multiraft/lease.h). It cannot answer requests, so it transfers leadership
@@ -61,6 +62,10 @@ class VersionKeeper {
 
 // The error that a non-leader returns: clients match this text.
 absl::Status NotLeaderStatus();
+// Unavailable: the leader is still loading the regions.
+absl::Status CheckHasRegions(const LeaderState& state);
+
+inline constexpr size_t kRegionsLoadedAtOnce = 4096;
 
 struct LeadershipOptions {
   ScheduleConfig schedule;
@@ -126,6 +131,7 @@ class Leadership final : public env::Stage {
   // Proposes a cluster id if there is none, else starts to lead.
   void Begin();
   void Lead(const meta::v1::ClusterMeta& cluster);
+  void LoadPageOfRegions(LeaderState& state);
   void AddCallbacks(const std::shared_ptr<LeaderState>& state,
                     const meta::v1::ClusterMeta& cluster);
 
@@ -141,6 +147,7 @@ class Leadership final : public env::Stage {
   std::vector<Event> taken_;
   std::optional<Term> term_;  // Elected, and not deposed yet.
   std::shared_ptr<LeaderState> state_;
+  uint64_t next_region_ = 0;  // The next page begins with this id.
   std::optional<env::Instant> next_run_;
   env::Instant hand_on_at_;  // Leadership is transferred if there is no lease by then.
   MemberActions members_;

@@ -151,8 +151,9 @@ absl::StatusOr<std::optional<metapb::Region>> MetaReader::Region(uint64_t id) co
   return Load<metapb::Region>(RegionKey(id));
 }
 
-absl::StatusOr<std::vector<metapb::Region>> MetaReader::Regions() const {
-  return LoadAll<metapb::Region>(PrefixRange(kRegionPrefix));
+absl::StatusOr<std::vector<metapb::Region>> MetaReader::Regions(uint64_t first_id,
+                                                                size_t limit) const {
+  return LoadAll<metapb::Region>({RegionKey(first_id), PrefixRange(kRegionPrefix).end}, limit);
 }
 
 absl::StatusOr<std::optional<meta::v1::Finding>> MetaReader::Finding(uint64_t region_id) const {

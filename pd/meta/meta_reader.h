@@ -65,7 +65,9 @@ class MetaReader {
   // In the order of their ids; also those that have expired.
   absl::StatusOr<std::vector<steering::v1::RegionLabelRule>> RegionLabels() const;
   absl::StatusOr<std::optional<metapb::Region>> Region(uint64_t id) const;
-  absl::StatusOr<std::vector<metapb::Region>> Regions() const;
+  // In the order of their ids. A `limit` of 0 means all.
+  absl::StatusOr<std::vector<metapb::Region>> Regions(uint64_t first_id = 0,
+                                                      size_t limit = 0) const;
   // Findings are stored by region. Some may name peers that are no longer members.
   absl::StatusOr<std::optional<meta::v1::Finding>> Finding(uint64_t region_id) const;
   absl::StatusOr<std::vector<meta::v1::Finding>> Findings() const;

@@ -260,6 +260,8 @@ void PdService::BindSteering(rpc::MethodBinder& binder) {
               &StoreSteeringApi::RemoveStore, &stores_);
   binder.Bind({"flotilla.steering.v1.Steering/GetRegionSizes", kAllRoles | kUsers},
               &RegionApi::GetRegionSizes, &regions_);
+  binder.Bind({"flotilla.summary.v1.Summary/GetRegions", kAllRoles | kUsers},
+              &RegionApi::GetSummary, &regions_);
   binder.Bind({"flotilla.steering.v1.Steering/GetHotKeys", kClients | kUsers},
               &RegionApi::GetHotKeys, &regions_);
   binder.Bind({"flotilla.steering.v1.Steering/GetRingPlan", kAllRoles}, &RegionApi::GetRingPlan,

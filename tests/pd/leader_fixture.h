@@ -127,6 +127,7 @@ class LeaderFixture : public testing::Test {
     *request.mutable_region() = region.meta;
     *request.mutable_leader() = region.leader;
     request.set_term(region.term);
+    for (const metapb::Peer& peer : region.pending_peers) *request.add_pending_peers() = peer;
     request.set_approximate_size(region.approximate_bytes);
     request.set_approximate_keys(region.approximate_keys);
     request.set_bytes_written(region.bytes_written);
