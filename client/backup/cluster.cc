@@ -133,8 +133,24 @@ TaskOr<size_t> Cluster::CountStores() {
 }
 
 StatusTask Cluster::Scatter(const std::vector<RegionId>& regions) {
-  co_return co_await runtime_->Await<absl::Status>(
-      [&](auto done) { pd().ScatterRegions(regions, done); });
+  CO_RETURN_IF_ERROR(co_await runtime_->Await<absl::Status>(
+      [&](auto done) { pd().ScatterRegions(regions, done); }));
+  // Regions move fastest while they are empty, so writes wait for that, but only for half a minute.
+  constexpr env::Duration kScatterPause = std::chrono::milliseconds(100);
+  int pauses_left = 300;
+  for (size_t next = 0; next < regions.size() && pauses_left > 0;) {
+    pdpb::GetOperatorRequest request;
+    request.set_region_id(regions[next].value());
+    const auto op = co_await CallPd<pdpb::GetOperatorResponse>("pdpb.PD/GetOperator", request);
+    if (!op.ok() && !absl::IsNotFound(op.status())) co_return op.status();
+    if (op.ok() && op->status() == pdpb::RUNNING && op->kind() == "region") {
+      --pauses_left;
+      CO_RETURN_IF_ERROR(co_await runtime_->Sleep(kScatterPause));
+    } else {
+      ++next;
+    }
+  }
+  co_return absl::OkStatus();
 }
 
 TaskOr<KeyspaceMeta> Cluster::FindKeyspace(const std::string& name) {
