@@ -28,6 +28,13 @@ bool OutageWatch::LacksLeader(const pdpb::Region& region, const std::set<uint64_
   return !has_report && !running.contains(region.leader().store_id());
 }
 
+RegionScope OutageWatch::NextScope() const {
+  RegionScope scope;
+  for (const auto& [store, regions] : reports_)
+    scope.regions.insert(regions.begin(), regions.end());
+  return scope;
+}
+
 void OutageWatch::Observe(ClusterState& state, env::Instant asked_at, env::Instant now) {
   is_settled_ = true;
   std::map<uint64_t, env::Instant> failing;
@@ -44,7 +51,9 @@ void OutageWatch::Observe(ClusterState& state, env::Instant asked_at, env::Insta
   const std::set<uint64_t> running = RunningStores(state);
   std::map<uint64_t, env::Instant> leaderless;
   state.leaderless.clear();
+  std::set<uint64_t> unseen = NextScope().regions;
   for (const pdpb::Region& region : state.regions) {
+    if (state.CountLike(region.region().id()) == 1) unseen.erase(region.region().id());
     if (!LacksLeader(region, running)) continue;
     const uint64_t id = region.region().id();
     leaderless[id] = leaderless_since_.try_emplace(id, now).first->second;
@@ -55,6 +64,7 @@ void OutageWatch::Observe(ClusterState& state, env::Instant asked_at, env::Insta
       is_settled_ = false;
     }
   }
+  if (state.summary.has_value() && !unseen.empty()) is_settled_ = false;
   leaderless_since_ = std::move(leaderless);
 }
 

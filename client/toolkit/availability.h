@@ -30,6 +30,8 @@ class OutageWatch {
   void Observe(ClusterState& state, env::Instant asked_at, env::Instant now);
   // False: later observations may change the verdict, even if the cluster stays as it is.
   bool is_settled() const { return is_settled_; }
+  // The regions that the next summary has to list singly: a store knows no leader of them.
+  RegionScope NextScope() const;
 
  private:
   bool LacksLeader(const pdpb::Region& region, const std::set<uint64_t>& running) const;

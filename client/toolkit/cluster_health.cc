@@ -3,25 +3,17 @@
 #include <spdlog/fmt/fmt.h>
 
 #include <algorithm>
-#include <deque>
 #include <map>
 #include <set>
 
 #include "absl/algorithm/container.h"
 #include "absl/strings/str_join.h"
 #include "absl/types/span.h"
-#include "client/sdk/backup_jobs.h"
-#include "client/toolkit/encryption_report.h"
 #include "client/toolkit/feed_text.h"
-#include "client/toolkit/gc_notes.h"
 #include "client/toolkit/table.h"
 #include "common/backup/fence.h"
 #include "common/base/bytes.h"
-#include "common/base/status_macros.h"
-#include "common/pdclient/leader_finder.h"
 #include "common/pdclient/majority.h"
-#include "common/pdclient/waiter.h"
-#include "common/rpc/detours.h"
 
 namespace flotilla::toolkit {
 namespace {
@@ -53,12 +45,14 @@ class RegionComplaint {
  public:
   RegionComplaint(Kind kind, std::string what) : kind_(kind), what_(std::move(what)) {}
   void Add(uint64_t region_id) { ids_.push_back(region_id); }
-  void AppendTo(std::vector<Problem>& problems) const {
+  void AppendTo(const ClusterState& state, std::vector<Problem>& problems) const {
     if (ids_.empty()) return;
-    std::string text = ids_.size() == 1 ? "region" : fmt::format("{} regions:", ids_.size());
+    uint64_t count = 0;
+    for (const uint64_t id : ids_) count += state.CountLike(id);
+    std::string text = count == 1 ? "region" : fmt::format("{} regions:", count);
     const auto named = absl::MakeConstSpan(ids_).subspan(0, kMaxRegionsNamed);
     text += " " + absl::StrJoin(named, ", ");
-    if (ids_.size() > kMaxRegionsNamed) text += " and others";
+    if (count > named.size()) text += " and others";
     problems.push_back({kind_, text + " " + what_, 0, {named.begin(), named.end()}});
   }
 
@@ -186,7 +180,7 @@ void FindRegionProblems(const ClusterState& state, std::vector<Problem>& problem
   }
   for (const RegionComplaint* complaint :
        {&leaderless, &dead_leader, &thin, &no_majority, &none_elected, &catching_up}) {
-    complaint->AppendTo(problems);
+    complaint->AppendTo(state, problems);
   }
 }
 
@@ -197,7 +191,7 @@ void FindViolations(const ClusterState& state, std::vector<Problem>& problems) {
       complaints.try_emplace(what, Kind::kRuleViolated, what).first->second.Add(id);
     }
   }
-  for (const auto& [what, complaint] : complaints) complaint.AppendTo(problems);
+  for (const auto& [what, complaint] : complaints) complaint.AppendTo(state, problems);
 }
 
 void FindDifferences(const ClusterState& state, std::vector<Problem>& problems) {
@@ -257,7 +251,18 @@ void FindFences(const ClusterState& state, std::vector<Problem>& problems) {
     }
     complaints.try_emplace(what, kind, what).first->second.Add(region.region().id());
   }
-  for (const auto& [what, complaint] : complaints) complaint.AppendTo(problems);
+  for (const auto& [what, complaint] : complaints) complaint.AppendTo(state, problems);
+}
+
+std::vector<uint64_t> RegionsAfterGaps(const std::vector<pdpb::Region>& regions) {
+  std::vector<uint64_t> ids;
+  std::string_view expected_start;
+  for (const pdpb::Region& region : regions) {
+    if (region.region().start_key() != expected_start) ids.push_back(region.region().id());
+    expected_start = region.region().end_key();
+  }
+  if (!expected_start.empty()) ids.push_back(0);
+  return ids;
 }
 
 // Regions must cover the key space without a gap.
@@ -266,32 +271,17 @@ void FindGaps(const ClusterState& state, std::vector<Problem>& problems) {
     problems.push_back({Kind::kGap, "the cluster has no region: it is not bootstrapped yet"});
     return;
   }
-  std::string expected_start;
-  for (const pdpb::Region& region : state.regions) {
-    if (region.region().start_key() != expected_start) {
+  for (const uint64_t id :
+       state.summary ? state.summary->after_gaps : RegionsAfterGaps(state.regions)) {
+    if (id == 0) {
+      problems.push_back({Kind::kGap, "no region known to PD covers the end of the key space"});
+    } else {
       problems.push_back({Kind::kGap,
-                          fmt::format("no region known to PD covers the keys before region {}",
-                                      region.region().id()),
+                          fmt::format("no region known to PD covers the keys before region {}", id),
                           0,
-                          {region.region().id()}});
+                          {id}});
     }
-    expected_start = region.region().end_key();
   }
-  if (!expected_start.empty()) {
-    problems.push_back({Kind::kGap, "no region known to PD covers the end of the key space"});
-  }
-}
-
-// Each silent server takes a timeout, so all are asked at once.
-void CheckAllServers(client::ServerProbe& probe, ClusterState& state) {
-  std::deque<pdclient::StatusWaiter> answers;
-  for (const MemberState& member : state.members)
-    probe.CheckHealthAsync(member.address, answers.emplace_back().callback());
-  for (const StoreState& store : state.stores)
-    probe.CheckHealthAsync(store.store.address(), answers.emplace_back().callback());
-  auto answer = answers.begin();
-  for (MemberState& member : state.members) member.health = (answer++)->Wait();
-  for (StoreState& store : state.stores) store.health = (answer++)->Wait();
 }
 
 }  // namespace
@@ -347,85 +337,6 @@ std::string StateText(const StoreState& store) {
 
 std::string HealthText(const absl::Status& health) {
   return health.ok() ? "serving" : std::string(FromAbsl(health.message()));
-}
-
-absl::StatusOr<ClusterState> LoadServers(client::Admin& admin, int64_t now_wall_ms) {
-  ClusterState state;
-  state.cluster_id = admin.cluster_id();
-  ASSIGN_OR_RETURN(const pdpb::GetMembersResponse members, admin.Members());
-  for (const pdpb::Member& member : members.members()) {
-    MemberState one{member, "", "", member.member_id() == members.leader().member_id(), {}};
-    if (member.client_urls_size() > 0) one.address = pdclient::StripScheme(member.client_urls(0));
-    state.members.push_back(std::move(one));
-  }
-  ASSIGN_OR_RETURN(const std::vector<metapb::Store> stores, admin.Stores());
-  ASSIGN_OR_RETURN(const auto details,
-                   ById(admin.steering().Stores(&state.health),
-                        [](const auto& detail) { return detail.store().id(); }));
-  for (const metapb::Store& store : stores) {
-    StoreState one;
-    one.store = store;
-    if (const auto it = details.find(store.id()); it != details.end()) {
-      one.detail = it->second;
-      one.silent_ms = one.detail.silent_ms();
-    } else if (store.last_heartbeat() > 0) {
-      // An older PD reports a timestamp of its own clock, in nanoseconds.
-      one.silent_ms = std::max<int64_t>(0, now_wall_ms - store.last_heartbeat() / 1'000'000);
-    }
-    if (one.detail.has_stats()) {
-      one.stats = one.detail.stats();
-    } else {
-      ASSIGN_OR_RETURN(one.stats, admin.StatsOf(StoreId(store.id())));
-    }
-    state.stores.push_back(std::move(one));
-  }
-  if (const auto detours = admin.pd().detours()) state.detours = detours->All();
-  RETURN_IF_ERROR(LoadReleases(admin, state));
-  return state;
-}
-
-absl::StatusOr<ClusterState> LoadClusterState(client::Admin& admin, int64_t now_wall_ms) {
-  ASSIGN_OR_RETURN(ClusterState state, LoadServers(admin, now_wall_ms));
-  ASSIGN_OR_RETURN(state.regions, admin.Regions({}));
-  ASSIGN_OR_RETURN(state.checks, LoadChecks(admin));
-  ASSIGN_OR_RETURN(state.figures, LoadFigures(admin, {}));
-  ASSIGN_OR_RETURN(state.hot_keys, LoadHotKeys(admin));
-  state.gc_notes = LoadGcNotes(admin);
-  state.quota_notes = LoadQuotaNotes(admin);
-  state.credential_notes = LoadCredentialNotes(admin);
-  if (auto jobs = client::GetBackupJobs(admin.pd()); jobs.ok()) state.backups = *std::move(jobs);
-  std::map<uint64_t, uint64_t> peers;
-  std::map<uint64_t, uint64_t> leaders;
-  for (const pdpb::Region& region : state.regions) {
-    for (const metapb::Peer& peer : region.region().peers()) ++peers[peer.store_id()];
-    ++leaders[region.leader().store_id()];
-  }
-  for (StoreState& store : state.stores) {
-    store.peers = peers[store.store.id()];
-    store.leaders = leaders[store.store.id()];
-  }
-  return state;
-}
-
-absl::StatusOr<ClusterState> CollectClusterState(client::Session& session, int64_t now_wall_ms) {
-  ASSIGN_OR_RETURN(client::Admin* const admin, session.admin());
-  ASSIGN_OR_RETURN(ClusterState state, LoadClusterState(*admin, now_wall_ms));
-  auto described = admin->pd_members().Describe();
-  // An older PD lacks the call.
-  if (absl::IsUnimplemented(described.status())) described.emplace();
-  ASSIGN_OR_RETURN(const auto seen, std::move(described));
-  CheckAllServers(session.probe(), state);
-  if (const auto detours = admin->pd().detours()) state.detours = detours->All();
-  for (MemberState& member : state.members) {
-    for (const membership::v1::MemberDetail& one : seen.members()) {
-      if (one.member().id() != member.member.member_id() || one.is_leader() || one.answers())
-        continue;
-      member.health.Update(absl::UnavailableError("it runs, but does not answer the leader"));
-    }
-  }
-  state.encryption_notes =
-      EncryptionWarnings(GetEncryption(session.probe(), state, /*measures=*/false), state);
-  return state;
 }
 
 std::string FindStoreShortage(const ClusterState& state) {

@@ -52,6 +52,9 @@ struct MemberState {
 };
 
 struct StoreState {
+  bool IsNamed(const std::string& id_or_address) const {
+    return store.address() == id_or_address || std::to_string(store.id()) == id_or_address;
+  }
   // Has the leader of PD received a report of its disk and load?
   bool HasReported() const { return silent_ms >= 0; }
   // No room for more data: a store does not count its reserve as available.
@@ -79,6 +82,12 @@ struct StoreState {
 };
 
 struct ClusterState {
+  // How many regions this one of `regions` stands for.
+  uint64_t CountLike(uint64_t region) const {
+    return summary && summary->counts.contains(region) ? summary->counts.at(region) : 1;
+  }
+  uint64_t CountRegions() const { return summary ? summary->regions : regions.size(); }
+
   uint64_t cluster_id = 0;
   // The release whose log entries and formats are in use.
   std::string version = "0.1.0";
@@ -99,6 +108,8 @@ struct ClusterState {
   std::vector<MemberState> members;
   std::vector<StoreState> stores;
   std::vector<pdpb::Region> regions;
+  // If it is set, `regions` are only examples.
+  std::optional<RegionSummary> summary;
   RegionChecks checks;
   RegionFigures figures;
   std::vector<HotKey> hot_keys;
@@ -122,11 +133,13 @@ std::set<uint64_t> RunningStores(const ClusterState& state);
 bool HasQuorum(const metapb::Region& region, const std::set<uint64_t>& stores);
 
 // Asks PD alone: all processes count as healthy.
-absl::StatusOr<ClusterState> LoadClusterState(client::Admin& admin, int64_t now_wall_ms);
+absl::StatusOr<ClusterState> LoadClusterState(client::Admin& admin, int64_t now_wall_ms,
+                                              const RegionScope& scope = {});
 // The part of LoadClusterState whose cost does not depend on the number of regions.
 absl::StatusOr<ClusterState> LoadServers(client::Admin& admin, int64_t now_wall_ms);
 // Asks PD, and each process whether it serves. An error only when PD cannot be asked at all.
-absl::StatusOr<ClusterState> CollectClusterState(client::Session& session, int64_t now_wall_ms);
+absl::StatusOr<ClusterState> CollectClusterState(client::Session& session, int64_t now_wall_ms,
+                                                 const RegionScope& scope = {});
 
 struct Problem {
   enum class Kind {

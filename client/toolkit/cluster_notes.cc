@@ -222,7 +222,7 @@ std::vector<std::string> DescribeSharedLocations(const ClusterState& state) {
       for (const metapb::Peer& peer : region.region().peers())
         values.insert(labels[peer.store_id()][label]);
       if (region.region().peers_size() < 2 || values.size() > 1 || values.contains("")) continue;
-      ++regions;
+      regions += state.CountLike(region.region().id());
       places.insert(ToText(*values.begin()));
     }
     if (regions == 0) continue;
@@ -270,6 +270,7 @@ std::string DescribeUpgrade(const ClusterState& state) {
 std::vector<std::string> FindNotes(const ClusterState& state) {
   std::vector<std::string> notes;
   AddDetourNotes(state, notes);
+  for (const auto& note : state.health.placement()) notes.push_back(note.text());
   for (const auto& finding : state.health.findings()) {
     if (!finding.is_failure()) notes.push_back(finding.text());
   }

@@ -2,16 +2,15 @@
 
 #include <spdlog/fmt/fmt.h>
 
-#include <deque>
 #include <map>
 #include <nlohmann/json.hpp>
 #include <utility>
 
 #include "client/sdk/backup_jobs.h"
+#include "client/toolkit/ask_each.h"
 #include "client/toolkit/table.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
-#include "common/pdclient/waiter.h"
 
 namespace flotilla::toolkit {
 namespace {
@@ -21,13 +20,13 @@ using EncryptionStatus = encryption::v1::Status;
 template <typename Ask>
 EncryptionReport AskServers(const ClusterState& state, Ask ask) {
   EncryptionReport report;
-  std::deque<pdclient::Waiter<EncryptionStatus>> answers;
-  for (const auto& [name, address, health] : ServersInService(state)) {
-    report.push_back({name, address, EncryptionStatus()});
-    pdclient::Callback<EncryptionStatus> done = answers.emplace_back().callback();
-    health.ok() ? ask(address, std::move(done)) : std::move(done)(health);
-  }
-  for (size_t i = 0; i < report.size(); ++i) report[i].status = answers[i].Wait();
+  auto answers = AskEach<absl::StatusOr<EncryptionStatus>>(
+      ServersInService(state),
+      [&](const ListedServer& server, pdclient::Callback<EncryptionStatus> done) {
+        report.push_back({server.name, server.address, EncryptionStatus()});
+        server.health.ok() ? ask(server.address, std::move(done)) : std::move(done)(server.health);
+      });
+  for (size_t i = 0; i < report.size(); ++i) report[i].status = std::move(answers[i]);
   return report;
 }
 

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -35,6 +36,27 @@ absl::StatusOr<RegionChecks> LoadChecks(client::Admin& admin);
 using RegionFigures = std::map<uint64_t, steering::v1::RegionSize>;
 // `range`: of region keys.
 absl::StatusOr<RegionFigures> LoadFigures(client::Admin& admin, const KeyRange& range);
+
+// Of a large cluster, PD sends only one region of each kind (proto/flotilla/summary.proto).
+struct RegionScope {
+  // Up to so many replicas, all regions are loaded.
+  uint64_t max_replicas = 30'000;
+  // Ids or addresses of stores that may stop. If there are any, unavailable regions are summarized
+  // too.
+  std::vector<std::string> stopping = {};
+  // These are loaded in any case.
+  std::set<uint64_t> regions = {};
+};
+
+struct RegionSummary {
+  uint64_t regions = 0;
+  uint64_t bytes = 0;
+  uint64_t keys = 0;
+  // How many regions each example stands for.
+  std::map<uint64_t, uint64_t> counts;
+  // The regions that follow a gap, and 0 for one at the end.
+  std::vector<uint64_t> after_gaps;
+};
 
 // Null: the region has no replica on that store.
 const metapb::Peer* PeerOn(const pdpb::Region& region, uint64_t store);

@@ -86,8 +86,10 @@ Objections StoreStopCheck::Check(const ClusterState& state,
   }
   Objections objections;
   for (const auto& [cause, ids] : regions_by_cause) {
+    uint64_t count = 0;
+    for (const uint64_t id : ids) count += state.CountLike(id);
     objections.push_back(fmt::format("{} would have no majority, such as region {}: {}",
-                                     Counted(ids.size(), "region"), ids.front(), cause));
+                                     Counted(count, "region"), ids.front(), cause));
   }
   return objections;
 }

@@ -31,9 +31,10 @@ class WaitingCheck : public ResultCommand {
     TakeTime(app.add_option("--wait", wait_seconds_, "How long to wait for a yes"), 0)
         ->capture_default_str();
   }
-  absl::StatusOr<toolkit::ClusterState> Observe(CommandContext& context) {
-    ASSIGN_OR_RETURN(auto state,
-                     toolkit::CollectClusterState(context.session, context.clock.WallMillis()));
+  absl::StatusOr<toolkit::ClusterState> Observe(CommandContext& context,
+                                                const toolkit::RegionScope& scope) {
+    ASSIGN_OR_RETURN(auto state, toolkit::CollectClusterState(context.session,
+                                                              context.clock.WallMillis(), scope));
     stores_.Observe(state);
     return state;
   }
@@ -75,12 +76,11 @@ class StoreCanStopCommand final : public WaitingCheck {
   }
 
   absl::StatusOr<Result> Look(CommandContext& context, client::Admin& /*admin*/) override {
-    ASSIGN_OR_RETURN(const toolkit::ClusterState state, Observe(context));
+    ASSIGN_OR_RETURN(const toolkit::ClusterState state, Observe(context, {.stopping = names_}));
     std::set<uint64_t> ids;
     for (const std::string& name : names_) {
-      const auto found = std::ranges::find_if(state.stores, [&name](const auto& one) {
-        return one.store.address() == name || std::to_string(one.store.id()) == name;
-      });
+      const auto found = std::ranges::find_if(
+          state.stores, [&name](const auto& one) { return one.IsNamed(name); });
       if (found == state.stores.end()) {
         return absl::NotFoundError(
             fmt::format("there is no store {}; see `flotilla store list`", name));
@@ -126,7 +126,9 @@ class UpgradeCheckCommand final : public WaitingCheck {
   }
 
   absl::StatusOr<Result> Look(CommandContext& context, client::Admin& admin) override {
-    ASSIGN_OR_RETURN(const toolkit::ClusterState state, Observe(context));
+    // Each store stops in turn, so the stores of every region matter.
+    ASSIGN_OR_RETURN(const toolkit::ClusterState state,
+                     Observe(context, {.max_replicas = UINT64_MAX}));
     ASSIGN_OR_RETURN(const auto members, admin.pd_members().Describe());
     ASSIGN_OR_RETURN(const auto options, admin.steering().Options());
     const Objections objections = toolkit::CheckUpgrade(state, stores(), members);

@@ -14,12 +14,12 @@
 #include "client/cli/admin/cluster_wait.h"
 #include "client/cli/command.h"
 #include "client/cli/option_values.h"
+#include "client/toolkit/ask_each.h"
 #include "client/toolkit/availability.h"
 #include "client/toolkit/feed_text.h"
 #include "client/toolkit/table.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
-#include "common/pdclient/waiter.h"
 
 namespace flotilla::cli {
 namespace {
@@ -130,16 +130,12 @@ void ObserveStores(const CommandContext& context, Session& session, toolkit::Out
                    toolkit::ClusterState& state, env::Instant asked_at) {
   inspection::v1::GetLoadRequest request;
   request.set_with_regions(true);
-  std::map<uint64_t, pdclient::Waiter<inspection::v1::GetLoadResponse>> loads;
-  for (const toolkit::StoreState& store : state.stores) {
-    const uint64_t id = store.store.id();
-    if (store.health.ok()) {
-      session.probe().GetLoad(store.store.address(), request, loads[id].callback());
-    } else {
-      watch.OnLoad(id, store.health);
-    }
-  }
-  for (auto& [id, load] : loads) watch.OnLoad(id, load.Wait());
+  const auto loads = toolkit::AskEach<absl::StatusOr<inspection::v1::GetLoadResponse>>(
+      state.stores, [&](const toolkit::StoreState& store, auto done) {
+        if (!store.health.ok()) return std::move(done)(store.health);
+        session.probe().GetLoad(store.store.address(), request, std::move(done));
+      });
+  for (size_t i = 0; i < loads.size(); ++i) watch.OnLoad(state.stores[i].store.id(), loads[i]);
   watch.Observe(state, asked_at, context.clock.Now());
 }
 
@@ -184,7 +180,7 @@ Result DescribeCluster(const toolkit::ClusterState& state, const toolkit::Outage
             {"cluster_version", state.version},
             {"members", std::move(members)},
             {"stores", toolkit::StoresToJson(state)},
-            {"regions", state.regions.size()},
+            {"regions", state.CountRegions()},
             {"hot_keys", toolkit::HotKeysToJson(state.hot_keys)},
             {"unavailable", toolkit::OutageToJson(outage)},
             {"problems", problems},
@@ -193,9 +189,9 @@ Result DescribeCluster(const toolkit::ClusterState& state, const toolkit::Outage
   std::string text = fmt::format("cluster {}: {}, {}, {}, version {}\n\n{}\n{}\n", state.cluster_id,
                                  toolkit::Counted(state.members.size(), "PD member"),
                                  toolkit::Counted(state.stores.size(), "store"),
-                                 toolkit::Counted(state.regions.size(), "region"), state.version,
+                                 toolkit::Counted(state.CountRegions(), "region"), state.version,
                                  members_text, StoresText(state));
-  text += OutageText(outage, state.regions.size());
+  text += OutageText(outage, state.CountRegions());
   if (state.backups) {
     Json jobs = toolkit::JobsToJson(*state.backups);
     for (const char* name : {"last_backup", "mirrors", "mirrored_to"}) json[name] = jobs[name];
@@ -227,8 +223,8 @@ class StatusCommand final : public ResultCommand {
     while (!watch.is_settled() && context.clock.Now() - begun < kLongestSettling &&
            !context.processes.Pause(kSettlePause)) {
       const env::Instant asked_at = context.clock.Now();
-      ASSIGN_OR_RETURN(state,
-                       toolkit::CollectClusterState(context.session, context.clock.WallMillis()));
+      ASSIGN_OR_RETURN(state, toolkit::CollectClusterState(
+                                  context.session, context.clock.WallMillis(), watch.NextScope()));
       ObserveStores(context, context.session, watch, state, asked_at);
     }
     return DescribeCluster(state, OutageOf(context, context.session, state));
@@ -254,7 +250,7 @@ class StatusCommand final : public ResultCommand {
                    toolkit::OutageWatch& watch) const {
     const env::Instant asked_at = context.clock.Now();
     const int64_t now_ms = context.clock.WallMillis();
-    auto state = toolkit::CollectClusterState(session, now_ms);
+    auto state = toolkit::CollectClusterState(session, now_ms, watch.NextScope());
     if (state.ok()) ObserveStores(context, session, watch, *state, asked_at);
     const std::string error(FromAbsl(state.status().message()));
     Result look = state.ok() ? DescribeCluster(*state, OutageOf(context, session, *state))

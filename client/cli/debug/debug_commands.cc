@@ -186,7 +186,8 @@ class BundleCommand final : public ResultCommand {
     context.processes.CatchInterrupts();
     BundleFile bundle(std::move(output), folder, now_ms);
 
-    auto state = toolkit::CollectClusterState(context.session, now_ms);
+    auto state =
+        toolkit::CollectClusterState(context.session, now_ms, {.max_replicas = UINT64_MAX});
     std::vector<ServerVitals> servers = FindServers(context, state, further_);
     toolkit::LoadVitals(context.session.probe(), servers);
     const auto answers = [](const ServerVitals& one) { return one.vitals.ok(); };

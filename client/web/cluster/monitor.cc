@@ -149,6 +149,7 @@ bool Monitor::RunOnce() {
   const bool is_sample_due = now >= next_sample_;
   if (is_sample_due) {
     next_sample_ = now + (is_watched_ ? kSampleInterval : kIdleSampleInterval);
+    if (state.summary.has_value()) reader_.SetWanted(overview_.outages().NextScope().regions);
     overview_.AddSample(now, parts_.clock->WallMillis());
     for (const toolkit::StoreState& store : state.stores) AskForLoad(store.store);
   }

@@ -156,14 +156,21 @@ toolkit::Json Overview::StatusToJson() const {
     }
   }
   // As a string: JavaScript's numbers have 53 bits.
-  return {{"cluster_id", std::to_string(state.cluster_id)},
-          {"version", state.version},
-          {"complete", report_.is_complete},
-          {"error", FromAbsl(pd_status_.message())},
-          {"problems", std::move(problems)},
-          {"notes", toolkit::FindNotes(state)},
-          {"audit_id", report_.audit_id},
-          {"pd_now_ms", report_.operators.now_ms()}};
+  toolkit::Json json{{"cluster_id", std::to_string(state.cluster_id)},
+                     {"version", state.version},
+                     {"complete", report_.is_complete},
+                     {"error", FromAbsl(pd_status_.message())},
+                     {"problems", std::move(problems)},
+                     {"notes", toolkit::FindNotes(state)},
+                     {"audit_id", report_.audit_id},
+                     {"pd_now_ms", report_.operators.now_ms()}};
+  if (const auto& all = state.summary) {
+    json["totals"] = {{"regions", all->regions}, {"bytes", all->bytes}, {"keys", all->keys}};
+    json["notes"].push_back(
+        "the cluster has too many regions to draw, so the pages show only the unavailable ones and "
+        "examples of the others: `flotilla region list` has all");
+  }
+  return json;
 }
 
 toolkit::Json Overview::StoresToJson() const {

@@ -34,6 +34,7 @@ class Overview {
   void AddSample(env::Instant now, int64_t wall_ms);
 
   const PdReport& report() const { return report_; }
+  const toolkit::OutageWatch& outages() const { return outages_; }
   // A store's check fails, and only a newer report of PD can tell whether the store is down.
   bool awaits_pd() const;
   // A JSON array. NotFound: there is no such store.

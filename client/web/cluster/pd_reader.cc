@@ -14,6 +14,9 @@ constexpr env::Duration kPdInterval = std::chrono::seconds(1);
 constexpr env::Duration kBusyPdInterval = std::chrono::milliseconds(400);
 // Keeps the share of PD's time that the polls take the same for any number of regions.
 constexpr env::Duration kPdIntervalPerRegion = std::chrono::microseconds(200);
+constexpr env::Duration kPdIntervalPerSummarized = std::chrono::microseconds(10);
+// Beyond this, all regions would take the server and the browser hundreds of megabytes.
+constexpr uint64_t kMaxShownReplicas = 600'000;
 constexpr uint32_t kOperatorHistory = 30;
 
 // Empty if PD is too old for the call, or the server's certificate lacks the role.
@@ -28,7 +31,9 @@ env::Duration PauseAfter(const absl::StatusOr<PdReport>& report) {
   if (!report.ok()) return kPdInterval;
   if (!report->is_complete) return kIdlePdInterval;
   return (report->operators.running().empty() ? kPdInterval : kBusyPdInterval) +
-         kPdIntervalPerRegion * static_cast<int64_t>(report->rows.size());
+         kPdIntervalPerRegion * static_cast<int64_t>(report->rows.size()) +
+         kPdIntervalPerSummarized *
+             static_cast<int64_t>(report->state.summary ? report->state.summary->regions : 0);
 }
 
 }  // namespace
@@ -59,7 +64,12 @@ absl::StatusOr<PdReport> PdReader::Read(bool is_watched) {
     return report;
   }
   report.is_complete = true;
-  ASSIGN_OR_RETURN(report.state, toolkit::LoadClusterState(*admin, clock_->WallMillis()));
+  toolkit::RegionScope scope{.max_replicas = kMaxShownReplicas};
+  {
+    MutexLock lock(mutex_);
+    scope.regions = wanted_;
+  }
+  ASSIGN_OR_RETURN(report.state, toolkit::LoadClusterState(*admin, clock_->WallMillis(), scope));
   ASSIGN_OR_RETURN(report.spaces,
                    toolkit::LoadKeySpaces(*admin, has_keyspaces_, report.state.regions));
   report.rows = MakeRegionRows(report.state, report.spaces);

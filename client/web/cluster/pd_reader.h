@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <set>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -15,6 +16,7 @@
 #include "client/sdk/admin.h"
 #include "client/toolkit/cluster_health.h"
 #include "client/web/cluster/region_table.h"
+#include "common/base/mutex.h"
 #include "common/env/clock.h"
 #include "common/env/stage.h"
 
@@ -53,6 +55,11 @@ class PdReader final : public env::Stage {
   void SetWatched(bool is_watched);
   // Polls without waiting for the interval. Thread-safe.
   void Refresh();
+  // The regions that a summary has to list. Thread-safe.
+  void SetWanted(std::set<uint64_t> regions) {
+    MutexLock lock(mutex_);
+    wanted_ = std::move(regions);
+  }
 
   std::string_view name() const override { return "web-pd"; }
   bool RunOnce() override;
@@ -71,6 +78,8 @@ class PdReader final : public env::Stage {
   env::Instant next_poll_{};
   // PD 0.2.0 plans for one batch of regions in each poll, and keeps no cursor for its clients.
   uint64_t plan_after_region_ = 0;
+  Mutex mutex_;
+  std::set<uint64_t> wanted_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace flotilla::web

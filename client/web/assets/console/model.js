@@ -56,6 +56,8 @@ export const model = {
     error: "",
     problems: /** @type {Problem[]} */ ([]),
     notes: /** @type {string[]} */ ([]),
+    // It is set if the regions are only examples.
+    totals: /** @type {{regions: number, bytes: number, keys: number} | undefined} */ (undefined),
     audit_id: 0,
     pd_now_ms: 0,
   },

@@ -31,7 +31,8 @@ export function outageBanner() {
     reachesNothing && h("p", {}, h("strong", {}, "No server answers. "),
       "If only this web server has lost its network, the cluster may still serve others."),
     h("p", {}, h("strong", {}, `Unavailable: no reads or writes in ${whole(unavailable.size)} of ` +
-      `${counted(model.regions.length, "region")}.`), ` ${causeText()}`),
+      `${counted(model.status.totals?.regions ?? model.regions.length, "region")}.`),
+    ` ${causeText()}`),
     h("p", {}, h("strong", {}, "Data: "),
       texts.join("; ") || "none, these regions lie outside of all keyspaces", more > 0 && ["; ",
         h("a", { href: "#/overview" }, `${isCut ? "over " : ""}${counted(more, "more range")}`)]),

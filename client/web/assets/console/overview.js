@@ -30,16 +30,18 @@ function healthTile() {
 
 function tiles() {
   const { stores, members, regions, samples } = model;
+  const { totals } = model.status;
   const last = samples[samples.length - 1] || [0, 0, 0];
   const errors = (last[7] || 0) + (last[8] || 0);
   const errorShare = errors && errors / (errors + last[1] + last[2]);
   const sum = (/** @type {"bytes" | "keys"} */ name) =>
-    regions.reduce((total, region) => total + region[name], 0);
+    totals?.[name] ?? regions.reduce((total, region) => total + region[name], 0);
   return h("div.tiles", {},
     healthTile(),
     tile("Stores up", `${stores.filter((store) => !store.down).length} of ${stores.length}`,
       `PD members: ${members.filter((member) => member.healthy).length} of ${members.length}`),
-    tile("Regions", whole(regions.length), counted(model.scheduling.running.length, "operator")),
+    tile("Regions", whole(totals?.regions ?? regions.length),
+      counted(model.scheduling.running.length, "operator")),
     tile("Data", size(sum("bytes")), `about ${counted(sum("keys"), "record")}`),
     tile("Successes/s", whole(last[1] + last[2]), `${compact(last[2])} of them writes`),
     tile("Errors/s", compact(errors), `${compact(100 * errorShare)}% of the requests`,

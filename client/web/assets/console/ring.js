@@ -146,7 +146,8 @@ export function ringView() {
     }
     if (document.activeElement !== space) space.value = state.space;
     ring.show({ regions, bySize: !state.size, region: state.region, store: state.store });
-    patch(count, model.status.complete ? counted(regions.length, "region") : "Waiting for PD");
+    const noun = model.status.totals ? "example region" : "region";
+    patch(count, model.status.complete ? counted(regions.length, noun) : "Waiting for PD");
     patch(side, selectionCard(selected), storesCard(state.store, onStore), changesCard());
     patch(spoken, spokenText(selected));
     list.show(state.store ? regions.filter((one) => one.stores.includes(state.store)) : regions);
