@@ -65,11 +65,14 @@ flotilla_cluster_script(cluster_restart_test restart_test.py "StoresTest;Members
 flotilla_cluster_script(cluster_debug_test debug_test.py "BundleTest;PagesTest;LiveOptionsTest")
 flotilla_cluster_script(cluster_hung_read_test hung_read_test.py HungReadTest)
 flotilla_cluster_script(cluster_hung_read_time_test hung_read_test.py HungReadTimeTest RUN_SERIAL TRUE)
+flotilla_cluster_script(cluster_slow_peers_test slow_peers_test.py SlowPeersTest RUN_SERIAL TRUE)
+flotilla_cluster_script(cluster_uneven_zones_test uneven_zones_test.py UnevenZonesTest RUN_SERIAL TRUE)
 set_tests_properties(cluster_bulk_test cluster_users_test cluster_teams_test cluster_markers_test cluster_keys_test cluster_hung_read_test
   cluster_restart_test PROPERTIES LABELS "slow;processes")
 # A build with a sanitizer has no heap profile.
 set_tests_properties(cluster_debug_test PROPERTIES LABELS "slow;processes;measures")
-set_tests_properties(cluster_hung_read_time_test PROPERTIES LABELS "slow;processes;alone")
+set_tests_properties(cluster_hung_read_time_test cluster_slow_peers_test cluster_uneven_zones_test
+  PROPERTIES LABELS "slow;processes;alone")
 # A sanitizer's runtime must come before any preloaded library.
 flotilla_cluster_script(cluster_one_address_test one_address_test.py "OneAddressTest;NoWayTest")
 set_tests_properties(cluster_one_address_test PROPERTIES LABELS "slow;processes;measures")
