@@ -81,8 +81,14 @@ HeartbeatApi::HeartbeatApi(const RequestGuard* guard, MetaStore* store, metrics:
 void HeartbeatApi::OnOpened(const std::shared_ptr<HeartbeatSink>& sink) {
   const std::shared_ptr<LeaderState> state = guard_->leadership().Current();
   if (state == nullptr) return sink->Close(NotLeaderStatus());
-  if (absl::Status status = CheckHasRegions(*state); !status.ok()) return sink->Close(status);
   state->streams.Add(sink);
+  // The loading may have ended just before.
+  sink->Wake();
+}
+
+bool HeartbeatApi::IsLoadingRegions() const {
+  const std::shared_ptr<LeaderState> state = guard_->leadership().Current();
+  return state != nullptr && !state->has_regions;
 }
 
 absl::Status HeartbeatApi::OnHeartbeat(const pdpb::RegionHeartbeatRequest& request,

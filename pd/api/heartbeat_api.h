@@ -21,6 +21,8 @@ class HeartbeatApi {
   // does not lead: that is how a store that leads no region, and so has no heartbeat to send, finds
   // the next leader.
   void OnOpened(const std::shared_ptr<HeartbeatSink>& sink);
+  // Reports are refused meanwhile. Streams are woken when it ends.
+  bool IsLoadingRegions() const;
 
   // One message of a store's stream, `sink`, which gets the instructions. An error ends the stream:
   // this member does not lead, or the store belongs to another cluster. A report that is older than

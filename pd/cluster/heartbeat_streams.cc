@@ -37,6 +37,17 @@ void HeartbeatStreams::Acknowledge() {
   for (const auto& sink : open) sink->Acknowledge();
 }
 
+void HeartbeatStreams::WakeAll() {
+  std::vector<std::weak_ptr<HeartbeatSink>> opened;
+  {
+    MutexLock lock(mutex_);
+    opened = opened_;
+  }
+  for (const auto& weak : opened) {
+    if (const std::shared_ptr<HeartbeatSink> sink = weak.lock()) sink->Wake();
+  }
+}
+
 void HeartbeatStreams::Close(const absl::Status& reason) {
   std::vector<std::weak_ptr<HeartbeatSink>> sinks;
   {

@@ -24,6 +24,8 @@ class HeartbeatSink {
   // Acknowledges the reports received since the last call, if any, so that the store can detect
   // that they are read. Never blocks.
   virtual void Acknowledge() = 0;
+  // Its reports may have become welcome.
+  virtual void Wake() {}
   // Ends the stream: its store looks for the next leader.
   virtual void Close(absl::Status reason) = 0;
 };
@@ -38,6 +40,7 @@ class HeartbeatStreams {
   bool Send(StoreId store, pdpb::RegionHeartbeatResponse instruction);
   // Acknowledges on all streams.
   void Acknowledge();
+  void WakeAll();
   // Ends all streams, also those that are bound later.
   void Close(const absl::Status& reason);
 

@@ -252,6 +252,7 @@ void Leadership::LoadPageOfRegions(LeaderState& state) {
   }
   if (page.size() == kRegionsLoadedAtOnce && next_region_ != 0) return;
   state.has_regions = true;
+  state.streams.WakeAll();
   LOG_INFO("PD leader: leads cluster {} in term {}: {} stores, {} regions", state.cluster_id,
            state.term, state.cluster.Stores().size(), state.cluster.region_count());
 }

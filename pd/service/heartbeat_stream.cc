@@ -9,6 +9,13 @@ namespace flotilla::pd {
 HeartbeatStream::HeartbeatStream(HeartbeatApi* api, std::shared_ptr<rpc::StreamControl> control)
     : api_(api), control_(std::move(control)) {}
 
+// A store reports all its regions whenever a stream opens. So while a new leader loads the regions,
+// the stream waits instead of being closed again and again.
+bool HeartbeatStream::ReadyToRead() {
+  has_begun_ = has_begun_ || !api_->IsLoadingRegions();
+  return has_begun_ && reports_left_ > 0;
+}
+
 void HeartbeatStream::OnMessage(pdpb::RegionHeartbeatRequest* message) {
   // Before the instructions that the report may trigger.
   cluster_id_ = message->header().cluster_id();

@@ -29,11 +29,12 @@ class HeartbeatStream final
 
   void Send(pdpb::RegionHeartbeatResponse instruction) override;
   void Acknowledge() override;
+  void Wake() override { control_->Wake(); }
   void Close(absl::Status reason) override { control_->Close(std::move(reason)); }
 
   // Stores repeat what gets lost.
   bool EndsOnlyWhenQuiet() const override { return false; }
-  bool ReadyToRead() override { return reports_left_ > 0; }
+  bool ReadyToRead() override;
   void OnClosed(const absl::Status& status) override;
 
  private:
@@ -52,6 +53,7 @@ class HeartbeatStream final
   // Reports came that were not acknowledged yet; the next message out acknowledges.
   std::atomic<bool> unacknowledged_{false};
   std::atomic<bool> acknowledges_next_{false};
+  bool has_begun_ = false;
   size_t reports_left_ = kReportsOfTurn;
 };
 

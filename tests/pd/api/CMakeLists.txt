@@ -1,1 +1,1 @@
-flotilla_test(pd_api_test DEPS flotilla::pd_api flotilla::memory)
+flotilla_test(pd_api_test DEPS flotilla::pd_service flotilla::memory)

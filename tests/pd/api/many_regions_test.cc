@@ -5,7 +5,9 @@
 #include "pd/api/region_api.h"
 #include "pd/api/split_api.h"
 #include "pd/api/tso_api.h"
+#include "pd/service/heartbeat_stream.h"
 #include "tests/pd/leader_fixture.h"
+#include "tests/pd/stream_control.h"
 
 namespace flotilla::pd {
 namespace {
@@ -53,7 +55,16 @@ TEST_F(ManyRegionsTest, ANewLeaderServesTimestampsButNoPartOfTheRegions) {
   sync.set_is_catching_up(true);
   Call(registry_api_, &StoreRegistryApi::Sync, sync);
   EXPECT_TRUE(absl::IsUnavailable(status_));
+  // If the stream were closed instead, its store would report all regions again and again.
+  const auto control = std::make_shared<RecordingControl>();
+  const auto stream = std::make_shared<HeartbeatStream>(&heartbeat_api_, control);
+  heartbeat_api_.OnOpened(stream);
+  EXPECT_FALSE(stream->ReadyToRead());
+  const int wakes = control->wakes;
   RunStage();
+  EXPECT_GT(control->wakes, wakes);
+  EXPECT_TRUE(stream->ReadyToRead());
+  EXPECT_FALSE(control->closed.has_value());
   EXPECT_EQ(Call(registry_api_, &StoreRegistryApi::Sync, sync).lagging_regions_size(),
             std::ssize(regions_));
 }
