@@ -25,6 +25,7 @@ HeartbeatStream::HeartbeatStream(rpc::EventLoop* loop, std::shared_ptr<LeaderFin
       watch_(stall) {}
 
 void HeartbeatStream::Open(const rpc::BackoffOptions& backoff, env::Random random) {
+  random_ = random.Fork("looks");
   stream_ = std::make_shared<rpc::ReconnectingStream>(loop_, "pdpb.PD/RegionHeartbeat", backoff,
                                                       random, shared_from_this());
 }
@@ -83,7 +84,10 @@ void HeartbeatStream::OnConnecting(std::shared_ptr<rpc::Channel> leader) {
 void HeartbeatStream::KeepLooking() {
   if (looking_ || channel_ == nullptr || loop_->stopping()) return;
   looking_ = true;
-  loop_->RunAfter(look_interval_, [self = shared_from_this()] { self->Look(); });
+  // A look sends the routine heartbeats. Stores that start together would otherwise stay in step,
+  // and PD would get the reports of a whole second at once.
+  const env::Duration early = look_interval_ * static_cast<int>(random_.Uniform(250)) / 1000;
+  loop_->RunAfter(look_interval_ - early, [self = shared_from_this()] { self->Look(); });
 }
 
 void HeartbeatStream::Look() {

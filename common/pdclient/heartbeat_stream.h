@@ -63,6 +63,7 @@ class HeartbeatStream final : public rpc::StreamDelegate,
   // Loop thread only.
   std::shared_ptr<rpc::Channel> channel_;
   rpc::StallWatch watch_;
+  env::Random random_{0};
   bool looking_ = false;
   bool stopped_ = false;
 

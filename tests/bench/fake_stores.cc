@@ -17,6 +17,7 @@
 #include "common/pdclient/grpc_pd_client.h"
 #include "common/pdclient/waiter.h"
 #include "common/rpc/grpc_event_loop.h"
+#include "common/rpc/process.h"
 #include "common/rpc/server.h"
 #include "flotilla/liveness.pb.h"
 #include "flotilla/usage.pb.h"
@@ -293,6 +294,7 @@ class FakeCluster {
 };
 
 [[noreturn]] void Run(const char* addresses, const char* port) {
+  rpc::SetUpProcess();
   CHECK_OK(base::SetLogLevel("error"));
   pdclient::GrpcPdClientOptions options;
   options.endpoints = absl::StrSplit(addresses, ',');
