@@ -1,14 +1,18 @@
 #include "pd/schedule/operator_controller.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "common/base/log.h"
 #include "common/base/status_macros.h"
 #include "pd/schedule/operator.h"
+#include "pd/schedule/steered_operator.h"
 
 namespace flotilla::pd {
 namespace {
+
+constexpr size_t kMaxHeldRegions = 10'000;
 
 // FailedPrecondition when the region is not the one that the operator was made for any more: its
 // range changed, or its peers changed by more than what the operator's own steps have done. What
@@ -328,6 +332,7 @@ size_t OperatorController::running_count() const {
 Influence OperatorController::Remaining(const ClusterView& view) const {
   MutexLock lock(mutex_);
   Influence influence;
+  influence.held = held_;
   transfers_.AddTo(influence);
   for (const auto& [id, run] : running_) {
     const RegionPtr region = view.regions.Find(id);
@@ -432,6 +437,16 @@ EndedOperators OperatorController::CountEnded() const {
 }
 
 void OperatorController::Remember(OperatorRecord record) {
+  if (record.desc == kSteered && record.status == pdpb::SUCCESS) {
+    auto held = std::make_shared<HeldRegions>(held_ == nullptr ? HeldRegions() : *held_);
+    const env::Instant now = (*held)[record.region_id] = clock_->Now();
+    absl::erase_if(
+        *held, [end = now - limits_.manual_hold](const auto& one) { return one.second <= end; });
+    if (held->size() > kMaxHeldRegions) {
+      held->erase(std::ranges::min_element(*held, {}, &HeldRegions::value_type::second));
+    }
+    held_ = std::move(held);
+  }
   ++ended_[{record.desc, record.status}];
   history_.push_back(std::move(record));
   if (history_.size() > limits_.history) history_.pop_front();

@@ -162,6 +162,8 @@ class OperatorController {
   Runs running_ ABSL_GUARDED_BY(mutex_);
   std::array<size_t, kOperatorKinds> running_by_kind_ ABSL_GUARDED_BY(mutex_) = {};
   std::deque<OperatorRecord> history_ ABSL_GUARDED_BY(mutex_);
+  // Views share it, so a change makes a copy.
+  std::shared_ptr<const HeldRegions> held_ ABSL_GUARDED_BY(mutex_);
   EndedOperators ended_ ABSL_GUARDED_BY(mutex_);
 };
 

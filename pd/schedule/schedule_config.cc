@@ -52,6 +52,11 @@ void AddBalanceOptions(config::OptionSet& options, ScheduleConfig& config) {
       {"schedule.balance-region-tolerance",
        "Tolerated difference in data between stores, as a share of the mean; at least 2 regions."},
       {0.0, 1.0});
+  options.Add(&config.limits.manual_hold,
+              {"schedule.manual-hold",
+               "Time after a manual move or leader transfer during which balance and merges leave "
+               "the region alone. Repairs, drains and placement rules do not."},
+              {env::Duration(0), std::chrono::hours(24 * 30)});
 }
 
 void AddGcOptions(config::OptionSet& options, GcConfig& gc) {

@@ -75,6 +75,8 @@ struct OperatorLimits {
   std::vector<std::string> own_store_removals = {};
   // An instruction without effect is resent after this long.
   env::Duration resend_after = std::chrono::seconds(2);
+  // For so long after an administrator has changed a region, balance leaves it alone.
+  env::Duration manual_hold = std::chrono::minutes(10);
   // Finished operators that are remembered.
   size_t history = 1000;
 };

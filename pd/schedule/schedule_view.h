@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <limits>
 #include <map>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -58,9 +59,12 @@ struct RegionInfluence {
   // 0: its leader stays.
   StoreId leader;
 };
+using HeldRegions = absl::btree_map<RegionId, env::Instant>;
 struct Influence {
   std::map<StoreId, StoreInfluence> stores;
   absl::btree_map<RegionId, RegionInfluence> regions;
+  // The regions that an administrator has lately changed, and when.
+  std::shared_ptr<const HeldRegions> held;
 };
 
 // Whether balance and merges leave the region alone: it has an operator, or a label denies them.
@@ -87,6 +91,11 @@ struct ScheduleView {
     static const StoreInfluence kNone;
     const auto it = influence.stores.find(id);
     return it == influence.stores.end() ? kNone : it->second;
+  }
+  bool IsHeld(RegionId id) const {
+    if (influence.held == nullptr) return false;
+    const auto it = influence.held->find(id);
+    return it != influence.held->end() && now() - it->second < config().limits.manual_hold;
   }
   // May another leader be moved to the store, or from it?
   bool HasTransferRoom(StoreId id) const {

@@ -22,6 +22,7 @@ std::string WhyKept(const ScheduleView& view, const RegionInfo& region, bool is_
   if (is_new && !is_unused) return "was split or merged too recently";
   if (past != nullptr && past->IsHot() && !is_unused) return "is hot";
   if (view.is_busy(region.id())) return "has an operator or the label schedule=deny";
+  if (view.IsHeld(region.id()) && !is_unused) return "was changed by hand too recently";
   if (Postponed repair; CheckReplicas(view, region, &repair).has_value() || repair.is_brief)
     return "does not have the replicas required by the placement rules";
   return "";

@@ -55,7 +55,8 @@ bool IsIdle(const ScheduleView& view, const RegionInfo& region) {
 }
 
 bool IsWell(const ScheduleView& view, const RegionInfo& region) {
-  return IsIdle(view, region) && region.down_peers.empty() && region.pending_peers.empty();
+  return IsIdle(view, region) && region.down_peers.empty() && region.pending_peers.empty() &&
+         !view.IsHeld(region.id());
 }
 
 bool IsMovable(const ScheduleView& view, const RegionInfo& region, StoreId from) {
@@ -64,7 +65,12 @@ bool IsMovable(const ScheduleView& view, const RegionInfo& region, StoreId from)
   const StoreInfo* const store = view.Store(from);
   const bool is_crowded = store != nullptr && RoomOn(view, *store, kKeptFree).least <
                                                   static_cast<double>(region.approximate_bytes);
-  return is_crowded ? IsIdle(view, region) : IsWell(view, region);
+  if (is_crowded) return IsIdle(view, region);
+  // A manual change does not hold up a drain.
+  const bool is_drained = store != nullptr && store->settings.region_weight <= 0;
+  return is_drained
+             ? IsIdle(view, region) && region.down_peers.empty() && region.pending_peers.empty()
+             : IsWell(view, region);
 }
 
 Lookahead::Lookahead(const ScheduleView& base)

@@ -108,7 +108,7 @@ TEST_F(ClusterVersionTest, EveryOptionHasItsRelease) {
                                             {kRelease0_2, 11},
                                             {kRelease0_3, 5},
                                             {kRelease0_4, 15},
-                                            {kRelease0_5, 1}}));
+                                            {kRelease0_5, 2}}));
 }
 
 TEST_F(ClusterVersionTest, WaitsForTheLastMemberOfPd) {
