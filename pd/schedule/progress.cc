@@ -38,27 +38,56 @@ void AddNote(const char* cause, const std::vector<uint64_t>& stores, std::string
   note.set_text(std::move(text));
 }
 
-// Returns what some regions of a leaving store wait for; empty: only for their turn.
-std::string WhyStaying(const ScheduleView& view, StoreId store) {
-  if (!view.directives.SwitchOf("replica-checker", true).IsOn(view.cluster.wall_ms))
-    return "replica-checker is paused";
-  const StoreRegions& regions = view.cluster.regions.On(store);
-  const RegionSet& set = regions.followed.size() > 0 ? regions.followed : regions.led;
+bool IsPaused(const ScheduleView& view, const char* scheduler) {
+  return !view.directives.SwitchOf(scheduler, true).IsOn(view.cluster.wall_ms);
+}
+
+// These two return what keeps a replica on its store; empty: it only waits for its turn.
+std::string WhyNotReplaced(const ScheduleView& view, const RegionInfo& region) {
+  if (IsPaused(view, "replica-checker")) return "replica-checker is paused";
   Postponed repair;
+  return CheckReplicas(view, region, &repair).has_value() || repair.is_brief ? "" : repair.blocker;
+}
+
+std::string WhyNotBalanced(const ScheduleView& view, const RegionInfo& region,
+                           const StoreInfo& from) {
+  if (!view.config().balance_regions) return "schedule.balance-regions is false";
+  const char* const scheduler = view.RingOf(region) != nullptr ? "balance-ring" : "balance-region";
+  if (IsPaused(view, scheduler)) return absl::StrCat(scheduler, " is paused");
+  if (!from.IsAlive(view.now()) || !region.down_peers.empty())
+    return "regions do not move while one of their replicas is down";
+  const MovableReplica replica(view, region, from.id());
+  if (!replica.IsValid()) return "its regions lack the replicas that the placement rules want";
+  Refusals refusals;
+  for (const auto& [id, store] : view.cluster.stores) {
+    if (id == from.id()) continue;
+    Obstacle obstacle = replica.WhyNot(store, KeptFreeByBalance(view, store));
+    if (!obstacle.Lasts() && store.settings.region_weight <= 0) obstacle = {"of weight 0"};
+    if (!obstacle.Lasts()) return "";
+    refusals.Add(obstacle.why);
+  }
+  return absl::StrCat("no store can take a replica: ", refusals.ToString());
+}
+
+// Checkers empty a store that is lost or being removed, and balance empties one of weight 0.
+std::string WhyStaying(const ScheduleView& view, const StoreInfo& store) {
+  const StoreRegions& regions = view.cluster.regions.On(store.id());
+  const RegionSet& set = regions.followed.size() > 0 ? regions.followed : regions.led;
+  std::string why;
   for (size_t i = 0; i < set.size(); i += 1 + set.size() / kRegionsAsked) {
     const RegionPtr region = view.cluster.regions.Find(set.at(i));
-    if (view.influence.regions.contains(region->id()) ||
-        CheckReplicas(view, *region, &repair).has_value() || repair.is_brief)
-      return "";
+    if (view.influence.regions.contains(region->id())) return "";
+    why = store.IsLost(view.now()) ? WhyNotReplaced(view, *region)
+                                   : WhyNotBalanced(view, *region, store);
+    if (why.empty()) break;
   }
-  return repair.blocker;
+  return why;
 }
 
 std::string WhyStarved(const ScheduleView& view, const StoreInfo& store, uint64_t region_bytes) {
   if (!view.config().balance_regions) return "schedule.balance-regions is false";
   for (const char* name : {"balance-region", "balance-ring"}) {
-    if (!view.directives.SwitchOf(name, true).IsOn(view.cluster.wall_ms))
-      return absl::StrCat(name, " is paused");
+    if (IsPaused(view, name)) return absl::StrCat(name, " is paused");
   }
   const Obstacle obstacle = WhyNoReplica(view, store, region_bytes, KeptFreeByBalance(view, store));
   if (!obstacle.IsNone()) return absl::StrCat("it is ", ToAbsl(obstacle.why));
@@ -116,10 +145,13 @@ void Progress::DescribeLeaving(const ScheduleView& view, bool drains, Notes& not
   int replicas = 0;
   for (const auto& [id, store] : view.cluster.stores) {
     const int count = view.cluster.regions.PeerCount(id);
-    if (count == 0 || !store.IsLost(view.now()) || store.IsAlive(view.now()) != drains) continue;
+    const bool is_concerned = store.IsLost(view.now())
+                                  ? store.IsAlive(view.now()) == drains
+                                  : drains && store.settings.region_weight <= 0;
+    if (count == 0 || !is_concerned) continue;
     const bool moves = view.InfluenceOn(id).peers < 0;
     if (!moves && stuck.size() <= kMaxStoresNamed) {
-      if (std::string why = WhyStaying(view, id); !why.empty()) {
+      if (std::string why = WhyStaying(view, store); !why.empty()) {
         why_stuck = std::move(why);
         stuck.push_back(id.value());
         continue;

@@ -86,6 +86,19 @@ TEST(UnevenTest, ADrainStopsAndSaysSoIfItsZoneIsFull) {
               ContainsRegex("drain of store 1 cannot go on: .*1 is nearly full, 2 are too close"));
 }
 
+TEST(UnevenTest, AStoreOfWeightZeroIsReportedAsADrain) {
+  for (const int stores_of_its_zone : {1, 2}) {
+    UnevenPlan plan = ZonesWith({stores_of_its_zone, 2, 2}, 200);
+    plan.stores[0].weight = 0;
+    UnevenRun run(plan);
+    ASSERT_EQ(run.RunFor(seconds(20)), absl::OkStatus());
+    EXPECT_THAT(NotesOf(run),
+                ContainsRegex(stores_of_its_zone == 1
+                                  ? "drain of store 1 cannot go on: .*2 are too close"
+                                  : "^the drain of store 1 has [0-9]+ replicas to go[^\n]*\n$"));
+  }
+}
+
 TEST(UnevenTest, RepairsAfterTheLossOfAZoneLeaveATenthFree) {
   UnevenPlan plan = ZonesWith({3, 3, 3}, 270);
   plan.has_late_statistics = true;
