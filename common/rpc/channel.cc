@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "absl/strings/cord.h"
+#include "common/rpc/handshakes.h"
 #include "common/rpc/tls_credentials.h"
 
 namespace flotilla::rpc {
@@ -61,8 +62,10 @@ std::shared_ptr<grpc::Channel> Connect(const std::string& address, const Channel
   // Each channel has a connection of its own: one that another channel of the process had to an
   // address may be dead and not closed yet.
   arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
-  return grpc::CreateCustomChannel(TargetOf(address, options), CredentialsOf(options, material),
-                                   arguments);
+  auto channel = grpc::CreateCustomChannel(TargetOf(address, options),
+                                           CredentialsOf(options, material), arguments);
+  if (material != nullptr) NoteTlsChannel(channel);
+  return channel;
 }
 
 constexpr char kPayload[] = "flotilla/not-executed";

@@ -21,6 +21,7 @@
 #include "common/base/check.h"
 #include "common/base/log.h"
 #include "common/env/clock.h"
+#include "common/env/guest.h"
 #include "common/env/process.h"
 #include "common/rpc/completion.h"
 
@@ -80,6 +81,7 @@ void GrpcEventLoop::Start() {
   thread_ = std::thread([this] {
     pthread_setname_np(pthread_self(), name_.c_str());
     TakePriority();
+    const env::LibraryCode library;
     Run();
   });
 }

@@ -114,4 +114,13 @@ std::string TakeError() {
   return text;
 }
 
+bool KeepOpenSslAtExit() {
+  // OpenSSL takes new allocators only before its first allocation, and notices only its own.
+  CRYPTO_malloc_fn allocate = nullptr;
+  CRYPTO_get_mem_functions(&allocate, nullptr, nullptr);
+  const bool is_unused =
+      allocate == &CRYPTO_malloc && CRYPTO_set_mem_functions(nullptr, nullptr, nullptr) == 1;
+  return OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, nullptr) == 1 && is_unused;
+}
+
 }  // namespace flotilla::tls

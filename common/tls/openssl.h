@@ -1,5 +1,5 @@
-// OpenSSL's objects with owners, and PEM texts read into them. Internal to common/tls; includes
-// OpenSSL.
+// OpenSSL's objects with owners, PEM texts read into them, and its life in the process. It includes
+// OpenSSL, so no header outside of common/tls includes it.
 #ifndef FLOTILLA_COMMON_TLS_OPENSSL_H_
 #define FLOTILLA_COMMON_TLS_OPENSSL_H_
 
@@ -43,6 +43,9 @@ std::vector<std::string> NamesOf(const X509* certificate);
 int64_t ToUnixSeconds(const ASN1_TIME* time);
 // Returns and clears OpenSSL's error for the last failure on this thread.
 std::string TakeError();
+// Initializes OpenSSL so that it frees nothing at exit, while other threads may still use it.
+// False: the process has used OpenSSL before, so that may be too late.
+bool KeepOpenSslAtExit();
 
 }  // namespace flotilla::tls
 
