@@ -1,5 +1,5 @@
 // What the command line tool reads: JSON, escaped and hexadecimal bytes, shell lines, times, and
-// the records of `kv load` in each format.
+// the records of `kv load` in each format. The client's URIs and composite keys are here too.
 #include <cmath>
 #include <map>
 #include <nlohmann/json.hpp>
@@ -13,7 +13,9 @@
 #include "client/toolkit/text_lines.h"
 #include "client/toolkit/time_text.h"
 #include "common/base/check.h"
+#include "flotilla/client/composite_key.h"
 #include "flotilla/client/txn_types.h"
+#include "flotilla/client/uri.h"
 #include "tests/fuzz/fuzz_input.h"
 #include "tests/fuzz/fuzz_target.h"
 
@@ -52,6 +54,14 @@ void ReadTime(std::string_view text) {
   CHECK_EQ(client::UnixTimeOf(*again).count(), client::UnixTimeOf(*timestamp).count());
 }
 
+void ReadCompositeKey(std::string_view text) {
+  const auto back = client::DecodeKey<std::string, int>(client::EncodeKey(text, -1));
+  CHECK_OK(back.status());
+  CHECK(std::get<0>(*back) == text);
+  const auto parts = client::DecodeKey<std::string, int64_t>(text);
+  if (parts.ok()) CHECK(client::EncodeKey(std::get<0>(*parts), std::get<1>(*parts)) == text);
+}
+
 void ReadBytes(std::string_view text) {
   for (const auto form : {toolkit::ByteForm::kEscaped, toolkit::ByteForm::kHex}) {
     toolkit::FromText(text, form).status().IgnoreError();
@@ -68,6 +78,8 @@ void ReadBytes(std::string_view text) {
   }
   toolkit::SplitWords(text).status().IgnoreError();
   ReadTime(text);
+  client::ParseUri(text).status().IgnoreError();
+  ReadCompositeKey(text);
 }
 
 // `format` none: it is inferred.
@@ -125,6 +137,8 @@ class CliTextTarget final : public FuzzTarget {
             "\1 14:03 UTC",
             "\1 1 hour 30 min ago",
             "\1@1800000000",
+            "\1flotilla://a,b:1/k%41?timeout=5s&threads=2&transport=unary",
+            "\1" + client::EncodeKey("a" + zero, 7),
             "\1 471352118345138178",
             "\2" + zero + "key\\t\tvalue\nsecond\t\n",
             "\2\1"
