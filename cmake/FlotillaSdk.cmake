@@ -12,9 +12,11 @@ set(sdk_include_dir ${PROJECT_SOURCE_DIR}/client/sdk/include)
 add_library(flotilla_sdk SHARED $<TARGET_OBJECTS:flotilla_client> $<TARGET_OBJECTS:flotilla_query>
   $<TARGET_OBJECTS:flotilla_feed>)
 target_link_libraries(flotilla_sdk PRIVATE flotilla::base flotilla::env flotilla::metrics flotilla::errors
-  flotilla::proto flotilla::tls flotilla::rpc flotilla::pdclient flotilla::sqlite)
+  flotilla::proto flotilla::tls flotilla::rpc flotilla::pdclient flotilla::sqlite absl::leak_check)
 target_link_options(flotilla_sdk PRIVATE -Wl,--version-script=${PROJECT_SOURCE_DIR}/client/sdk/client.map
-  -Wl,--gc-sections -Wl,--as-needed)
+  -Wl,--gc-sections -Wl,--as-needed
+  # Its handler for the exit, and threads of gRPC, would outlive a dlclose.
+  -Wl,-z,nodelete)
 set_target_properties(flotilla_sdk PROPERTIES
   OUTPUT_NAME flotilla_client
   VERSION ${FLOTILLA_SDK_ABI}.${PROJECT_VERSION}
@@ -64,7 +66,7 @@ file(GLOB sdk_absl ${sdk_hidden_dir}/libabsl_*.a)
 list(APPEND sdk_libraries ${sdk_absl})
 
 set(sdk_exports)
-foreach(header boundary.h txn_boundary.h query_boundary.h watch_boundary.h)
+foreach(header boundary.h connection_boundary.h txn_boundary.h query_boundary.h watch_boundary.h)
   file(STRINGS ${sdk_include_dir}/flotilla/client/internal/${header} declared REGEX "flotilla_client_v[0-9]+_[a-z_]+\\(")
   list(TRANSFORM declared REPLACE ".*(flotilla_client_v[0-9]+_[a-z_]+)\\(.*" "\\1")
   list(APPEND sdk_exports ${declared})
@@ -105,6 +107,7 @@ foreach(component sdk sdk_dev)
   install(DIRECTORY ${sdk_include_dir}/flotilla DESTINATION ${CMAKE_INSTALL_INCLUDEDIR} ${options})
   install(FILES ${sdk_built_dir}/FlotillaConfig.cmake ${sdk_built_dir}/FlotillaConfigVersion.cmake
     ${PROJECT_SOURCE_DIR}/cmake/FlotillaTargets.cmake DESTINATION ${sdk_package_dir} ${options})
+  install(DIRECTORY ${PROJECT_SOURCE_DIR}/client/example/ DESTINATION share/doc/libflotilla-dev/examples ${options})
   install(FILES ${sdk_built_dir}/flotilla.pc DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig ${options})
 endforeach()
 install(TARGETS flotilla_sdk LIBRARY COMPONENT sdk NAMELINK_COMPONENT sdk)

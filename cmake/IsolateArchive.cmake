@@ -19,7 +19,8 @@ set(object ${OUTPUT}.dir/${name}.o)
 file(MAKE_DIRECTORY ${OUTPUT}.dir)
 list(TRANSFORM EXPORTS PREPEND --undefined= OUTPUT_VARIABLE roots)
 # Without groups: a linker takes groups of equal names for equal, and would drop one of two versions.
-run(${LINKER} -r --force-group-allocation --gc-sections ${roots} -o ${object}
+# common/env/guest.cc explains the wrapper.
+run(${LINKER} -r --force-group-allocation --gc-sections --wrap=pthread_create ${roots} -o ${object}
   --start-group ${LIBRARIES} --end-group)
 
 run(${NM} --undefined-only --format=just-symbols ${object})
@@ -41,7 +42,8 @@ file(WRITE ${OUTPUT}.dir/renamed "${renamed}\n")
 list(JOIN EXPORTS "\n" kept)
 file(WRITE ${OUTPUT}.dir/exports "${kept}\n")
 run(${OBJCOPY} --strip-debug --redefine-syms=${OUTPUT}.dir/renamed ${object})
-run(${OBJCOPY} --keep-global-symbols=${OUTPUT}.dir/exports ${object})
+# With a priority, the initializers run before those of the program, whose globals may already connect.
+run(${OBJCOPY} --keep-global-symbols=${OUTPUT}.dir/exports --rename-section .init_array=.init_array.00200 ${object})
 
 file(REMOVE ${OUTPUT})
 run(${AR} rcsD ${OUTPUT} ${object})

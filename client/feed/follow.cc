@@ -2,9 +2,13 @@
 
 #include <spdlog/fmt/fmt.h>
 
+#include <algorithm>
+
 #include "absl/cleanup/cleanup.h"
+#include "absl/strings/ascii.h"
 #include "common/base/feed_name.h"
 #include "common/base/status_macros.h"
+#include "common/pdclient/waiter.h"
 
 namespace flotilla::feed {
 
@@ -25,6 +29,48 @@ absl::Status SavePosition(client::GcAdmin& gc, const std::string& name, Timestam
   barrier.set_barrier_ts(position);
   barrier.set_ttl_seconds(kPositionTtl.count());
   return gc.SetBarrier(barrier).status();
+}
+
+absl::Status CheckName(const std::string& name) {
+  constexpr size_t kMaxNameBytes = 64;
+  const auto is_allowed = [](char c) { return absl::ascii_isalnum(c) || c == '-' || c == '_'; };
+  if (!name.empty() && name.size() <= kMaxNameBytes && std::ranges::all_of(name, is_allowed)) {
+    return absl::OkStatus();
+  }
+  return absl::InvalidArgumentError("a feed's name has 1 to 64 letters, digits, '-' and '_'");
+}
+
+absl::StatusOr<Timestamp> CreateNamed(pdclient::PdClient& pd, const std::string& name,
+                                      Timestamp after) {
+  RETURN_IF_ERROR(CheckName(name));
+  client::GcAdmin gc(&pd);
+  const absl::Status found = LoadPosition(gc, name).status();
+  if (found.ok()) return absl::AlreadyExistsError(fmt::format("feed {} exists already", name));
+  if (!absl::IsNotFound(found)) return found;
+  if (after == 0) {
+    pdclient::Waiter<Timestamp> present;
+    pd.GetTimestamps(1, present.callback());
+    ASSIGN_OR_RETURN(after, present.Wait());
+  } else {
+    // The readers of a named feed trust that its position is a revision of this cluster.
+    keyspace::v1::GetSuccessionRequest request;
+    request.set_keys(request.ANY);
+    pdclient::Waiter<Succession> waiter;
+    AskSuccession(pd, request, waiter.callback());
+    ASSIGN_OR_RETURN(const Succession succession, waiter.Wait());
+    if (const absl::Status status = CheckSameCluster(succession, after); !status.ok()) {
+      return absl::OutOfRangeError(
+          std::string(status.message()) +
+          "; create the feed without --after, and watch it with --contents");
+    }
+  }
+  RETURN_IF_ERROR(SavePosition(gc, name, after));
+  return after;
+}
+
+absl::Status DeleteNamed(client::GcAdmin& gc, const std::string& name) {
+  const absl::Status status = gc.DeleteBarrier(BarrierOfFeed(name)).status();
+  return absl::IsNotFound(status) ? absl::NotFoundError("there is no feed " + name) : status;
 }
 
 absl::Status Follow(const client::RangeSource& source, Options options, const std::string& name,

@@ -19,6 +19,13 @@ absl::StatusOr<Timestamp> LoadPosition(client::GcAdmin& gc, const std::string& n
 // Creates the feed if there is none. It fails if GC has passed the position.
 absl::Status SavePosition(client::GcAdmin& gc, const std::string& name, Timestamp position);
 
+// InvalidArgument: a new feed cannot have this name.
+absl::Status CheckName(const std::string& name);
+// Returns its position: `after`, or the present if that is 0.
+absl::StatusOr<Timestamp> CreateNamed(pdclient::PdClient& pd, const std::string& name,
+                                      Timestamp after);
+absl::Status DeleteNamed(client::GcAdmin& gc, const std::string& name);
+
 // Passes batches to `on_batch`, and an empty one at least five times a second, until that returns
 // false. With a `name` it begins at that feed's position, and saves the position after the batches
 // for which `on_batch` has returned true: about once a second, and at the end. It may lower a

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "client/query/execution.h"
+#include "client/sdk/txn/engine.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::client::boundary {
@@ -53,6 +54,7 @@ auto WithReport(const QuerySummary& summary, Use use) {
                            View(summary.not_json_key),
                            warnings.data(),
                            warnings.size()};
+  const env::ApplicationCode application;
   return use(&report);
 }
 
@@ -75,6 +77,9 @@ QueryCell CellOf(sqlite3_stmt* row, int column) {
 
 absl::StatusOr<QuerySummary> Serve(const QueryRequest& request, const QueryCallbacks& callbacks,
                                    void* context) {
+  const CallGuard* guard = request.snapshot == nullptr ? nullptr : request.snapshot->guard.get();
+  if (request.raw != nullptr) guard = request.raw->guard;
+  RETURN_IF_ERROR(CallGuard::CheckBlockingCall(guard));
   const absl::Status cancelled = absl::CancelledError("the application has cancelled the query");
   const auto check = [&](const QuerySummary& summary) {
     const auto ask = [&](const auto* report) { return callbacks.on_progress(context, report); };
@@ -89,6 +94,7 @@ absl::StatusOr<QuerySummary> Serve(const QueryRequest& request, const QueryCallb
     ASSIGN_OR_RETURN(const bool has_row, execution->Next());
     if (!has_row) return execution->summary();
     for (int i = 0; i < std::ssize(cells); ++i) cells[i] = CellOf(execution->row(), i);
+    const env::ApplicationCode application;
     if (!callbacks.on_row(context, cells.data(), cells.size())) return cancelled;
   }
 }
@@ -104,6 +110,7 @@ extern "C" void flotilla_client_v1_query(const QueryRequest* request,
 
 extern "C" void flotilla_client_v2_query(const QueryRequest* request,
                                          const QueryCallbacks* callbacks, void* context) {
+  const env::LibraryCode library;
   const absl::StatusOr<QuerySummary> summary = Serve(*request, *callbacks, context);
   TxnAnswer answer;
   if (summary.ok()) {
@@ -115,6 +122,7 @@ extern "C" void flotilla_client_v2_query(const QueryRequest* request,
   answer.code = static_cast<int32_t>(status.code());
   answer.message = {status.message().data(), status.message().size()};
   answer.error = View(error);
+  const env::ApplicationCode application;
   callbacks->on_end(context, &answer, nullptr);
 }
 

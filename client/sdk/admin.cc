@@ -277,6 +277,20 @@ absl::StatusOr<pdpb::Region> Admin::RegionById(RegionId id) {
   return WaitForPd<pdpb::Region>(pd_, &PdClient::GetRegionById, id);
 }
 
+absl::StatusOr<bool> Admin::DropKnown(std::vector<metapb::Region>& parts) {
+  if (parts.empty()) return true;
+  ASSIGN_OR_RETURN(const std::vector<pdpb::Region> known,
+                   Regions({parts.front().start_key(), parts.back().end_key()}));
+  std::map<uint64_t, uint64_t> versions;
+  for (const pdpb::Region& one : known) {
+    versions[one.region().id()] = one.region().region_epoch().version();
+  }
+  std::erase_if(parts, [&](const metapb::Region& part) {
+    return versions[part.id()] >= part.region_epoch().version();
+  });
+  return parts.empty();
+}
+
 absl::StatusOr<pdpb::Region> Admin::RegionBefore(std::string_view region_key) {
   return WaitForPd<pdpb::Region>(pd_, &PdClient::GetPrevRegion, region_key);
 }

@@ -78,6 +78,8 @@ class Admin {
   // In key order, all that overlap `range`, which is of region keys (key_codec.h). `limit` 0: all.
   absl::StatusOr<std::vector<pdpb::Region>> Regions(KeyRange range, size_t limit = 0);
   absl::StatusOr<pdpb::Region> RegionById(RegionId id);
+  // Removes those of a split's `parts`, in key order, that PD knows. True: none is left.
+  absl::StatusOr<bool> DropKnown(std::vector<metapb::Region>& parts);
   // The left neighbour of the region that has `region_key`.
   absl::StatusOr<pdpb::Region> RegionBefore(std::string_view region_key);
   // Regions whose replicas were compared, and those whose replicas differ.

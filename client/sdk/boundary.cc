@@ -12,6 +12,7 @@
 
 #include "client/sdk/boundary_client.h"
 #include "client/sdk/cluster_connection.h"
+#include "client/sdk/txn/engine.h"
 #include "common/base/bytes.h"
 #include "common/base/check.h"
 
@@ -28,13 +29,16 @@ class Caller {
  public:
   Caller(Done done, void* context) : done_(done), context_(context) {}
 
-  void Answer(const boundary::Answer& answer) const { done_(context_, &answer); }
-  void operator()(const absl::Status& status) const {
+  void Answer(const boundary::Answer& answer) const {
+    const env::ApplicationCode application;
+    done_(context_, &answer);
+  }
+  void operator()(const absl::Status& status) const { Answer(AnswerOf(status)); }
+  void operator()(const absl::StatusOr<CasResult>& result) const {
+    if (!result.ok()) return (*this)(result.status());
     boundary::Answer answer;
-    answer.code = static_cast<int32_t>(status.code());
-    answer.is_undetermined = internal::IsUndetermined(status);
-    answer.message = View(FromAbsl(status.message()));
-    Answer(answer);
+    answer.swapped = result->swapped;
+    AnswerValue(answer, result->previous);
   }
   // `fill(value, answer)` makes the answer of an operation that returned a value.
   template <typename T, typename Fill>
@@ -158,6 +162,9 @@ void StartPoint(RawClient& client, const Request& request, const Caller& caller)
                              caller);
     case kDelete:
       return client.DeleteAsync(std::move(key), options, caller);
+    case kCompareAndDelete:
+      return client.CompareAndDeleteAsync(std::move(key), Copy(request.pairs->value), options,
+                                          caller);
     case kGetTtl:
       return client.GetTtlAsync(
           std::move(key), options,
@@ -170,12 +177,7 @@ void StartPoint(RawClient& client, const Request& request, const Caller& caller)
       if (request.expected != nullptr) expected = Copy(*request.expected);
       return client.CompareAndSwapAsync(std::move(key), std::move(expected),
                                         Copy(request.pairs->value), WriteOptionsOf(request),
-                                        [caller](absl::StatusOr<CasResult> result) {
-                                          if (!result.ok()) return caller(result.status());
-                                          Answer answer;
-                                          answer.swapped = result->swapped;
-                                          caller.AnswerValue(answer, result->previous);
-                                        });
+                                        caller);
     }
   }
 }
@@ -214,24 +216,67 @@ void StartGroupSwap(RawClient& client, const GroupRequest& request, const Caller
                                   });
 }
 
+// By Command.
+constexpr std::string_view kCommandNames[] = {
+    "get",  "put",          "delete",           "batch_get", "batch_put", "batch_delete",
+    "scan", "delete_range", "compare_and_swap", "get_ttl",   "checksum",  "compare_and_delete"};
+
+// False: the call is refused, and has been answered.
+bool AdmitCall(Client& client, std::string_view name, Bytes key, size_t keys, Done& done,
+               void*& context) {
+  const RawCore& raw = *client.raw->core();
+  if (raw.guard == nullptr) return true;
+  if (const absl::Status status = CallGuard::CheckCall(raw.guard); !status.ok()) {
+    Report(status, done, context);
+    return false;
+  }
+  if (raw.guard->has_hook()) {
+    raw.guard->Trace({View(name), View(raw.keyspace), key, keys}, done, context);
+  }
+  return true;
+}
+
+Client* OpenClient(const SettingsV3& settings, const Hook* hook, Done done, void* context) {
+  const env::LibraryCode library;
+  ClientOptions options = OptionsOf(settings.v2.v1);
+  options.threads = settings.v2.threads;
+  options.token = Copy(settings.v2.token);
+  options.token_file = Copy(settings.v2.token_file);
+  options.forwarding = settings.forwarding;
+  options.zone = Copy(settings.zone);
+  const auto guard = CallGuard::Open(options, hook == nullptr ? Hook() : *hook);
+  absl::Status status = guard.status();
+  if (status.ok()) {
+    ClusterConnection& connection = (*guard)->connection();
+    status = hook == nullptr ? connection.OpenKeyspace() : connection.ReachPd();
+    if (status.ok()) return new Client{*guard, hook == nullptr ? &connection.raw() : nullptr};
+    (*guard)->Close();
+  }
+  Report(status, done, context);
+  return nullptr;
+}
+
 }  // namespace
+
+Answer AnswerOf(const absl::Status& status) {
+  Answer answer;
+  answer.code = static_cast<int32_t>(status.code());
+  answer.is_undetermined = internal::IsUndetermined(status);
+  answer.message = View(FromAbsl(status.message()));
+  return answer;
+}
+
+void Report(const absl::Status& status, Done done, void* context) { Caller{done, context}(status); }
 
 extern "C" {
 
+Client* flotilla_client_v1_open(const SettingsV3* settings, const Hook* hook, Done done,
+                                void* context) {
+  return OpenClient(*settings, hook, done, context);
+}
+
 Client* flotilla_client_v3_connect(const SettingsV3* settings, Done done, void* context) {
-  ClientOptions options = OptionsOf(settings->v2.v1);
-  options.threads = settings->v2.threads;
-  options.token = Copy(settings->v2.token);
-  options.token_file = Copy(settings->v2.token_file);
-  options.forwarding = settings->forwarding;
-  options.zone = Copy(settings->zone);
-  auto connection = std::make_unique<ClusterConnection>(options);
-  if (const absl::Status status = connection->OpenKeyspace(); !status.ok()) {
-    Caller{done, context}(status);
-    return nullptr;
-  }
-  RawClient* const raw = &connection->raw();
-  return new Client{std::move(connection), raw};
+  return OpenClient(*settings, nullptr, done, context);
 }
 
 Client* flotilla_client_v2_connect(const SettingsV2* settings, Done done, void* context) {
@@ -244,9 +289,18 @@ Client* flotilla_client_v1_connect(const Settings* settings, Done done, void* co
   return flotilla_client_v2_connect(&with_one_thread, done, context);
 }
 
-void flotilla_client_v1_close(Client* client) { delete client; }
+void flotilla_client_v1_close(Client* client) {
+  const env::LibraryCode library;
+  // Callbacks may use the handle until the connection has ended.
+  if (client->guard != nullptr) client->guard->Close();
+  delete client;
+}
 
 void flotilla_client_v1_start(Client* client, const Request* request, Done done, void* context) {
+  const env::LibraryCode library;
+  const Bytes key = request->pair_count == 0 ? Bytes() : request->pairs->key;
+  const std::string_view name = kCommandNames[request->command];
+  if (!AdmitCall(*client, name, key, request->pair_count, done, context)) return;
   RawClient& raw = *client->raw;
   const Caller caller(done, context);
   const CallOptions options{milliseconds(request->timeout_ms)};
@@ -270,6 +324,11 @@ void flotilla_client_v1_start(Client* client, const Request* request, Done done,
 
 void flotilla_client_v1_start_group(Client* client, const GroupRequest* request, Done done,
                                     void* context) {
+  const env::LibraryCode library;
+  const size_t keys = request->read_count + request->write_count;
+  const GroupItem* const first = request->read_count > 0 ? request->reads : request->writes;
+  const std::string_view name = request->is_read ? "group_get" : "group_compare_and_swap";
+  if (!AdmitCall(*client, name, keys == 0 ? Bytes() : first->key, keys, done, context)) return;
   if (request->is_read) return StartGroupGet(*client->raw, *request, {done, context});
   StartGroupSwap(*client->raw, *request, {done, context});
 }
@@ -279,13 +338,28 @@ void flotilla_client_v1_checksum_of(Client* client, const Pair* pair, Answer* an
 }
 
 void flotilla_client_v1_metrics(Client* client, Done done, void* context) {
-  const std::string text = client->raw->MetricsText();
+  const env::LibraryCode library;
+  std::string text;
+  if (client->raw == nullptr) {
+    if (CallGuard::CheckCall(client->guard.get()).ok())
+      text = client->guard->connection().MetricsText();
+  } else if (CallGuard::CheckCall(client->raw->core()->guard).ok()) {
+    text = client->raw->MetricsText();
+  }
   Answer answer;
   answer.message = View(text);
-  done(context, &answer);
+  Caller{done, context}.Answer(answer);
 }
 
 RawCore* flotilla_client_v1_core(Client* client) { return client->raw->core(); }
+
+bool flotilla_client_v1_is_own_thread(const RawCore* raw, const TxnHandle* handle,
+                                      const TxnEngine* engine) {
+  const CallGuard* guard = engine == nullptr ? nullptr : engine->guard;
+  if (handle != nullptr) guard = handle->guard.get();
+  if (raw != nullptr) guard = raw->guard;
+  return guard != nullptr && guard->IsOwnThread();
+}
 
 }  // extern "C"
 

@@ -162,11 +162,15 @@ struct ClusterConnection::Shared {
   txn::Engine::Parts data_parts = parts;
 };
 
-// What serves the keys of the keyspace that the options name.
+// What serves the keys of one keyspace.
 struct ClusterConnection::DataPath {
-  DataPath(ClusterConnection* owner, KeyCodec codec)
-      : raw(owner->shared().data_parts, std::move(codec), owner->options_, owner->random_),
-        regions(&raw.core, &owner->pd_) {}
+  DataPath(ClusterConnection* owner, KeyCodec codec, const std::string& keyspace)
+      : raw(owner->shared().data_parts, std::move(codec), owner->options_,
+            env::Random(owner->random_.Next())),
+        regions(&raw.core, &owner->pd_) {
+    raw.core.guard = owner->guard_;
+    raw.core.keyspace = keyspace;
+  }
 
   RawEngine raw;
   RegionAdmin regions;
@@ -174,9 +178,11 @@ struct ClusterConnection::DataPath {
   std::unique_ptr<RegionAdmin> txn_regions;   // Null until it is needed.
 };
 
-ClusterConnection::ClusterConnection(const ClientOptions& options, env::BatchGates* gates)
+ClusterConnection::ClusterConnection(const ClientOptions& options, env::BatchGates* gates,
+                                     const CallGuard* guard)
     : options_(WithParsedAddresses(options, &address_status_)),
       gates_(gates),
+      guard_(guard),
       random_(env::Random::SystemSeed()),
       loop_("client-rpc", &clock_),
       threads_(ThreadsFor(options, &loop_)),
@@ -189,13 +195,25 @@ ClusterConnection::ClusterConnection(const ClientOptions& options, env::BatchGat
   loop_.Start();
 }
 
-ClusterConnection::~ClusterConnection() {
-  if (data_path_ != nullptr) {
-    if (data_path_->transactions != nullptr) {
-      data_path_->transactions->Drain(options_.request_timeout);
-      data_path_->transactions->core().StartClosing();
+ClusterConnection::~ClusterConnection() { Stop(); }
+
+std::vector<ClusterConnection::DataPath*> ClusterConnection::paths() {
+  std::vector<DataPath*> all;
+  MutexLock lock(mutex_);
+  all.reserve(paths_.size());
+  for (const auto& [id, path] : paths_) all.push_back(path.get());
+  return all;
+}
+
+void ClusterConnection::Stop() {
+  if (std::exchange(is_stopped_, true)) return;
+  const env::Instant end = clock_.Now() + options_.request_timeout;
+  for (DataPath* const path : paths()) {
+    if (path->transactions != nullptr) {
+      path->transactions->Drain(std::max<env::Duration>(end - clock_.Now(), {}));
+      path->transactions->core().StartClosing();
     }
-    data_path_->raw.core.StartClosing();
+    path->raw.core.StartClosing();
   }
   if (shared_ != nullptr) {
     // In this order: nothing new begins; what waits for a store ends; what waits for PD or for
@@ -208,8 +226,27 @@ ClusterConnection::~ClusterConnection() {
   // Their callbacks may still ask PD or set timers, which the first thread serves.
   if (threads_ != nullptr) threads_->Stop();
   loop_.Stop();
-  data_path_.reset();
-  shared_.reset();
+}
+
+bool ClusterConnection::IsOwnThread() const {
+  return loop_.InLoopThread() || (threads_ != nullptr && threads_->IsFurtherThread());
+}
+
+void ClusterConnection::Pause(env::Duration time) {
+  pdclient::StatusWaiter pause;
+  loop_.RunAfter(time, [done = pause.callback()] { done(absl::OkStatus()); });
+  pause.Wait().IgnoreError();
+}
+
+std::string ClusterConnection::MetricsText() {
+  MutexLock lock(mutex_);
+  uint64_t in_flight = 0;
+  for (const auto& [id, path] : paths_) {
+    in_flight += path->raw.core.in_flight();
+    if (path->transactions != nullptr) in_flight += path->transactions->core().in_flight();
+  }
+  shared().metrics.in_flight.Set(static_cast<double>(in_flight));
+  return registry_.ToText();
 }
 
 ClusterConnection::Shared& ClusterConnection::shared() {
@@ -239,10 +276,7 @@ absl::Status ClusterConnection::AskPd() {
     if (end - begin >= kSlowFailure) continue;
     // With this answer, a member that runs asks for another attempt, as while credentials change.
     if (!absl::IsUnavailable(status) || !rpc::WasNotExecuted(status)) return status;
-    pdclient::StatusWaiter pause;
-    loop_.RunAfter(std::chrono::milliseconds(100),
-                   [done = pause.callback()] { done(absl::OkStatus()); });
-    RETURN_IF_ERROR(pause.Wait());
+    Pause(std::chrono::milliseconds(100));
   }
 }
 
@@ -270,41 +304,66 @@ absl::Status ClusterConnection::Explain(const absl::Status& failure) const {
   return failure;
 }
 
-absl::StatusOr<KeyCodec> ClusterConnection::LearnCodec() {
-  if (options_.api_version == ApiVersion::kV1) return KeyCodec::V1();
-  ASSIGN_OR_RETURN(const keyspacepb::KeyspaceMeta keyspace,
-                   admin_.KeyspaceByName(options_.keyspace));
+absl::StatusOr<KeyCodec> ClusterConnection::LearnCodec(const std::string& name) {
+  if (options_.api_version == ApiVersion::kV1) {
+    if (name == options_.keyspace) return KeyCodec::V1();
+    return absl::InvalidArgumentError(
+        fmt::format("the keyspace {} needs API version 2; plain keys belong to none", name));
+  }
+  ASSIGN_OR_RETURN(const keyspacepb::KeyspaceMeta keyspace, admin_.KeyspaceByName(name));
   if (keyspace.state() != keyspacepb::ENABLED) {
-    return absl::FailedPreconditionError(
-        fmt::format("the keyspace {} is not enabled", options_.keyspace));
+    return absl::FailedPreconditionError(fmt::format("the keyspace {} is not enabled", name));
   }
   return CodecOf(keyspace);
 }
 
-absl::Status ClusterConnection::OpenKeyspace() {
-  if (data_path_ != nullptr) return absl::OkStatus();
-  RETURN_IF_ERROR(ReachPd());
-  ASSIGN_OR_RETURN(KeyCodec codec, LearnCodec());
-  data_path_ = std::make_unique<DataPath>(this, std::move(codec));
-  return absl::OkStatus();
+absl::StatusOr<ClusterConnection::DataPath*> ClusterConnection::OpenPath(
+    const std::string& keyspace) {
+  ASSIGN_OR_RETURN(KeyCodec codec, LearnCodec(keyspace));
+  MutexLock lock(mutex_);
+  std::unique_ptr<DataPath>& path = paths_[codec.keyspace()];
+  if (path == nullptr) path = std::make_unique<DataPath>(this, std::move(codec), keyspace);
+  return path.get();
 }
 
-absl::Status ClusterConnection::OpenTransactions() {
-  RETURN_IF_ERROR(OpenKeyspace());
-  DataPath& path = *data_path_;
-  if (path.transactions != nullptr) return absl::OkStatus();
+absl::StatusOr<txn::Engine*> ClusterConnection::TransactionsOf(DataPath& path) {
+  MutexLock lock(mutex_);
+  if (path.transactions != nullptr) return path.transactions.get();
   const KeyCodec& raw_codec = path.raw.core.codec();
   if (raw_codec.is_hashed()) {
     return absl::FailedPreconditionError(
         fmt::format("the keyspace {} is partitioned by hash and holds raw keys only; transactions "
                     "need a keyspace that is partitioned by range",
-                    options_.keyspace));
+                    path.raw.core.keyspace));
   }
   path.transactions = std::make_unique<txn::Engine>(
       shared_->data_parts,
       raw_codec.is_v2() ? KeyCodec::TxnV2(raw_codec.keyspace()) : KeyCodec::TxnV1(), options_,
-      random_.Fork("transactions"));
+      env::Random(random_.Next()));
+  static_cast<GuardedKeys&>(*path.transactions) = {guard_, path.raw.core.keyspace};
+  return path.transactions.get();
+}
+
+absl::StatusOr<RawClientImpl*> ClusterConnection::RawOf(const std::string& keyspace) {
+  ASSIGN_OR_RETURN(DataPath* const path, OpenPath(keyspace));
+  return &path->raw.client;
+}
+
+absl::StatusOr<txn::Engine*> ClusterConnection::TransactionsOf(const std::string& keyspace) {
+  ASSIGN_OR_RETURN(DataPath* const path, OpenPath(keyspace));
+  return TransactionsOf(*path);
+}
+
+absl::Status ClusterConnection::OpenKeyspace() {
+  if (data_path_ != nullptr) return absl::OkStatus();
+  RETURN_IF_ERROR(ReachPd());
+  ASSIGN_OR_RETURN(data_path_, OpenPath(options_.keyspace));
   return absl::OkStatus();
+}
+
+absl::Status ClusterConnection::OpenTransactions() {
+  RETURN_IF_ERROR(OpenKeyspace());
+  return TransactionsOf(*data_path_).status();
 }
 
 txn::Engine& ClusterConnection::txn_engine() {

@@ -2,7 +2,10 @@
 #ifndef FLOTILLA_CLIENT_SDK_CLUSTER_CONNECTION_H_
 #define FLOTILLA_CLIENT_SDK_CLUSTER_CONNECTION_H_
 
+#include <map>
 #include <memory>
+#include <string>
+#include <vector>
 
 #include "absl/status/statusor.h"
 #include "client/sdk/admin.h"
@@ -31,12 +34,17 @@ tls::Files IdentityFilesOf(const ClientOptions& options);
 // Thread-safe but for opening and destruction.
 class ClusterConnection {
  public:
-  // Starts the first thread; connects to no server yet. `gates` may be null, and must outlive it.
-  explicit ClusterConnection(const ClientOptions& options, env::BatchGates* gates = nullptr);
-  // Ends operations under way, and waits for their callbacks.
+  // Starts the first thread; connects to no server yet. `gates` and `guard` may be null, and must
+  // outlive it.
+  explicit ClusterConnection(const ClientOptions& options, env::BatchGates* gates = nullptr,
+                             const CallGuard* guard = nullptr);
   ~ClusterConnection();
   ClusterConnection(const ClusterConnection&) = delete;
   ClusterConnection& operator=(const ClusterConnection&) = delete;
+
+  // Ends operations under way, and waits for their callbacks. Idempotent.
+  void Stop();
+  bool IsOwnThread() const;
 
   // Reaches PD. Unavailable, naming the addresses, when no member answers within
   // options.connect_timeout; InvalidArgument and the like when the files of options.tls are
@@ -48,6 +56,15 @@ class ClusterConnection {
   // The same for transactions(). FailedPrecondition: the keyspace is partitioned by hash.
   absl::Status OpenTransactions();
 
+  // These open any keyspace, and are thread-safe. Each call asks PD. REQUIRES: ReachPd was OK.
+  absl::StatusOr<RawClientImpl*> RawOf(const std::string& keyspace);
+  absl::StatusOr<txn::Engine*> TransactionsOf(const std::string& keyspace);
+  // Blocks for so long.
+  void Pause(env::Duration time);
+  std::string MetricsText();
+
+  const ClientOptions& options() const { return options_; }
+  const env::Clock& clock() const { return clock_; }
   Admin& admin() { return admin_; }
   ServerProbe& probe() { return *probe_; }
   // For all keyspaces. REQUIRES: ReachPd was OK.
@@ -65,7 +82,10 @@ class ClusterConnection {
   struct DataPath;
 
   Shared& shared();
-  absl::StatusOr<KeyCodec> LearnCodec();
+  absl::StatusOr<KeyCodec> LearnCodec(const std::string& keyspace);
+  absl::StatusOr<DataPath*> OpenPath(const std::string& keyspace);
+  absl::StatusOr<txn::Engine*> TransactionsOf(DataPath& path);
+  std::vector<DataPath*> paths();
   // Asks PD for its members; retries while attempts fail slowly, as with a distant server.
   absl::Status AskPd();
   // A possible cause of `failure`: PD answers, but only one side uses TLS.
@@ -75,6 +95,7 @@ class ClusterConnection {
   absl::Status address_status_;
   const ClientOptions options_;
   env::BatchGates* const gates_;
+  const CallGuard* const guard_;
   const env::SystemClock clock_;
   env::Random random_;
   metrics::Registry registry_;
@@ -89,7 +110,11 @@ class ClusterConnection {
   Admin admin_;
   const std::unique_ptr<ServerProbe> probe_;
   std::unique_ptr<Shared> shared_;
-  std::unique_ptr<DataPath> data_path_;
+  Mutex mutex_;
+  std::map<KeyspaceId, std::unique_ptr<DataPath>> paths_ ABSL_GUARDED_BY(mutex_);
+  // That of the options' keyspace.
+  DataPath* data_path_ = nullptr;
+  bool is_stopped_ = false;
 };
 
 }  // namespace flotilla::client

@@ -5,12 +5,14 @@
 
 #include <spdlog/fmt/fmt.h>
 
+#include <algorithm>
 #include <atomic>
 #include <cstdint>
 #include <string>
 
 #include "absl/status/status.h"
 #include "client/sdk/backoff.h"
+#include "client/sdk/call_guard.h"
 #include "client/sdk/client_metrics.h"
 #include "client/sdk/executor.h"
 #include "client/sdk/locator.h"
@@ -21,8 +23,16 @@
 
 namespace flotilla::client {
 
+class RawClient;
+
+// Longer times would overflow in nanoseconds, and mean "no limit" anyway.
+inline constexpr std::chrono::milliseconds kLongestTime = std::chrono::hours(24 * 365);
+
 // The base of Core, by which applications refer to it.
-struct boundary::RawCore {};
+struct boundary::RawCore : GuardedKeys {
+  // It is null for transactional keys.
+  RawClient* client = nullptr;
+};
 
 // Thread-safe.
 class Core : public boundary::RawCore {
@@ -53,7 +63,7 @@ class Core : public boundary::RawCore {
   // `timeout`: of the call; without one, that of the client.
   RetryBudget BudgetFor(std::chrono::milliseconds timeout) const {
     if (timeout.count() <= 0) timeout = options_.timeout;
-    return RetryBudget(clock().Now() + timeout, options_.retry_budget);
+    return RetryBudget(clock().Now() + std::min(timeout, kLongestTime), options_.retry_budget);
   }
   // Without a timeout of the call, each step has that of the client.
   RetryBudget RangeBudgetFor(std::chrono::milliseconds timeout) const {

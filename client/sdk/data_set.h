@@ -1,5 +1,5 @@
-// What tools need beyond RawClient: the TTLs of pairs, a conditional delete, and a checksum that
-// differs between any two data sets.
+// What tools need beyond RawClient: the TTLs of pairs, and a checksum that differs between any two
+// data sets.
 #ifndef FLOTILLA_CLIENT_SDK_DATA_SET_H_
 #define FLOTILLA_CLIENT_SDK_DATA_SET_H_
 
@@ -53,9 +53,6 @@ class DataSetClient {
   // RawClient::BatchPutAsync with a TTL for each pair; that of `options` does not count.
   virtual void BatchPutTimedAsync(TimedPairs pairs, WriteOptions options,
                                   RawClient::StatusCallback callback) = 0;
-  // RawClient::CompareAndSwapAsync that deletes the key instead of writing it.
-  virtual void CompareAndDeleteAsync(std::string key, std::string expected, CallOptions options,
-                                     RawClient::Callback<CasResult> callback) = 0;
   // Computed by the stores. Unimplemented: one of them is of release 0.1.0.
   virtual void SumAsync(Range range, CallOptions options,
                         RawClient::Callback<RangeSums> callback) = 0;

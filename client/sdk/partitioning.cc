@@ -5,6 +5,7 @@
 #include <charconv>
 #include <string>
 
+#include "common/base/history_keyspace.h"
 #include "common/base/key_group.h"
 
 namespace flotilla::client {
@@ -45,6 +46,26 @@ absl::StatusOr<KeyCodec> CodecOf(const keyspacepb::KeyspaceMeta& keyspace) {
                     arcs->second, kFewestArcs, kMaxArcs));
   }
   return KeyCodec::V2(id, number, separator);
+}
+
+absl::StatusOr<std::map<std::string, std::string>> ConfigOf(const KeyspaceWish& wish) {
+  std::map<std::string, std::string> config;
+  if (wish.arcs != 0) {
+    config["partitioning"] = wish.group_separator.empty() ? "hash" : kHashByGroup;
+    if (ParseArcs(config["arcs"] = std::to_string(wish.arcs)) == 0) {
+      return absl::InvalidArgumentError(
+          fmt::format("arcs is {}; a ring has {} to {}", wish.arcs, kFewestArcs, kMaxArcs));
+    }
+  }
+  if (!wish.group_separator.empty()) {
+    if (!IsGroupSeparator(config[kGroupSeparatorEntry] = wish.group_separator)) {
+      return absl::InvalidArgumentError(
+          fmt::format("a group separator has 1 to {} ASCII characters", kMaxGroupSeparatorBytes));
+    }
+  }
+  if (wish.has_history) config[kHistoryEntry] = "true";
+  if (wish.replicas != 0) config["replicas"] = std::to_string(wish.replicas);
+  return config;
 }
 
 }  // namespace flotilla::client

@@ -20,7 +20,9 @@ class RawClientImpl final : public RawClient, public DataSetClient {
   // `core`, `connector` and `registry` must outlive it. Its end shuts the connector down; one
   // that other clients share is left out, and then its owner must do so first.
   RawClientImpl(Core* core, StoreConnector* connector, const metrics::Registry* registry)
-      : core_(core), connector_(connector), registry_(registry) {}
+      : core_(core), connector_(connector), registry_(registry) {
+    core->client = this;
+  }
   ~RawClientImpl() override;
 
   void GetAsync(std::string key, CallOptions options, Callback<Value> callback) override;
@@ -36,6 +38,8 @@ class RawClientImpl final : public RawClient, public DataSetClient {
   void DeleteRangeAsync(Range range, CallOptions options, StatusCallback callback) override;
   void CompareAndSwapAsync(std::string key, Value expected, std::string value, WriteOptions options,
                            Callback<CasResult> callback) override;
+  void CompareAndDeleteAsync(std::string key, std::string expected, CallOptions options,
+                             Callback<CasResult> callback) override;
   void GetTtlAsync(std::string key, CallOptions options,
                    Callback<std::optional<std::chrono::seconds>> callback) override;
   void ChecksumAsync(Range range, CallOptions options, Callback<Checksum> callback) override;
@@ -52,8 +56,6 @@ class RawClientImpl final : public RawClient, public DataSetClient {
   void ScanTimedAsync(Range range, ScanOptions options, bool needs_ttls,
                       Callback<TimedPairs> callback) override;
   void BatchPutTimedAsync(TimedPairs pairs, WriteOptions options, StatusCallback callback) override;
-  void CompareAndDeleteAsync(std::string key, std::string expected, CallOptions options,
-                             Callback<CasResult> callback) override;
   void SumAsync(Range range, CallOptions options, Callback<RangeSums> callback) override;
   RangeSums SumOf(std::string_view key, std::string_view value) const override;
 

@@ -56,6 +56,13 @@ RpcThreads::Turn RpcThreads::Take() {
   return Count(threads_[best]);
 }
 
+bool RpcThreads::IsFurtherThread() const {
+  for (size_t i = 1; i < started_.load(); ++i) {
+    if (static_cast<const rpc::GrpcEventLoop*>(threads_[i].loop)->InLoopThread()) return true;
+  }
+  return false;
+}
+
 void RpcThreads::StartAnother() {
   const size_t number = started_.load();
   if (is_stopping_.load() || number == threads_.size()) return;

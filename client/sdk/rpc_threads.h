@@ -49,6 +49,8 @@ class RpcThreads {
   ~RpcThreads();
 
   Turn Take();
+  // Whether the caller is one of the threads besides the first.
+  bool IsFurtherThread() const;
   // Stops all threads but the first, which gets all later requests. REQUIRES: the first still runs,
   // and the caller is none of them. Idempotent.
   void Stop();

@@ -63,7 +63,8 @@ absl::StatusOr<pb::StoreDetail> Steering::StoreById(StoreId store) {
   request.set_store_id(store.value());
   ASSIGN_OR_RETURN(const auto response,
                    Ask<pb::GetStoresResponse>("GetStores", std::move(request)));
-  if (response.stores().empty()) {
+  // PD takes the id 0 for all stores.
+  if (response.stores().empty() || store == StoreId()) {
     return absl::NotFoundError(fmt::format("there is no store {}", store));
   }
   return response.stores(0);
@@ -150,6 +151,23 @@ absl::StatusOr<std::vector<pb::Option>> Steering::SetOptions(pb::SetOptionsReque
   ASSIGN_OR_RETURN(const auto response,
                    Ask<pb::SetOptionsResponse>("SetOptions", std::move(request)));
   return ToVector(response.changed());
+}
+
+std::string_view StatusText(pdpb::OperatorStatus status) {
+  switch (status) {
+    case pdpb::SUCCESS:
+      return "done";
+    case pdpb::TIMEOUT:
+      return "timed out";
+    case pdpb::CANCEL:
+      return "cancelled";
+    case pdpb::REPLACE:
+      return "replaced";
+    case pdpb::RUNNING:
+      return "running";
+    default:
+      return "unknown";
+  }
 }
 
 }  // namespace flotilla::client

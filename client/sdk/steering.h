@@ -18,6 +18,9 @@
 
 namespace flotilla::client {
 
+// Such as "timed out".
+std::string_view StatusText(pdpb::OperatorStatus status);
+
 class Steering {
  public:
   // `pd` must outlive it.

@@ -49,23 +49,6 @@ std::string_view RoleName(metapb::PeerRole role) {
   }
 }
 
-std::string_view StatusText(pdpb::OperatorStatus status) {
-  switch (status) {
-    case pdpb::SUCCESS:
-      return "done";
-    case pdpb::TIMEOUT:
-      return "timed out";
-    case pdpb::CANCEL:
-      return "cancelled";
-    case pdpb::REPLACE:
-      return "replaced";
-    case pdpb::RUNNING:
-      return "running";
-    default:
-      return "unknown";
-  }
-}
-
 std::string ProgressText(const steering::v1::Operator& op) {
   const int done = static_cast<int>(op.steps_done());
   if (done >= op.steps_size()) return fmt::format("all {} done", Counted(op.steps_size(), "step"));
@@ -73,10 +56,15 @@ std::string ProgressText(const steering::v1::Operator& op) {
 }
 
 Json OperatorToJson(const steering::v1::Operator& op) {
-  Json json{
-      {"id", op.id()},       {"region", op.region_id()},      {"name", op.desc()},
-      {"kind", op.kind()},   {"priority", op.priority()},     {"status", StatusText(op.status())},
-      {"steps", op.steps()}, {"steps_done", op.steps_done()}, {"reason", op.reason()}};
+  Json json{{"id", op.id()},
+            {"region", op.region_id()},
+            {"name", op.desc()},
+            {"kind", op.kind()},
+            {"priority", op.priority()},
+            {"status", client::StatusText(op.status())},
+            {"steps", op.steps()},
+            {"steps_done", op.steps_done()},
+            {"reason", op.reason()}};
   if (!op.end_reason().empty()) json["end_reason"] = op.end_reason();
   json["began_at_ms"] = op.began_at_ms();
   if (op.ended_at_ms() > 0) json["ended_at_ms"] = op.ended_at_ms();

@@ -66,8 +66,6 @@ bool IsDown(const pdpb::Region& region, uint64_t id);
 // "voter", "learner" ...
 std::string_view RoleName(metapb::PeerRole role);
 
-// "running", "done", "timed out" ...
-std::string_view StatusText(pdpb::OperatorStatus status);
 // "step 2 of 3: promote the learner on store 4"; "all 3 steps done".
 std::string ProgressText(const steering::v1::Operator& op);
 Json OperatorToJson(const steering::v1::Operator& op);

@@ -14,7 +14,7 @@ target_link_libraries(flotilla-sim PRIVATE flotilla::sim CLI11::CLI11 flotilla_w
 
 flotilla_test(sim_test OPTIMIZED SOURCES simulation_test.cc lost_store_test.cc workers_test.cc shortest_test.cc pd_away_test.cc repair_test.cc
   disk_copy_test.cc founding_test.cc gc_test.cc hot_region_test.cc mixed_releases_test.cc pd_streams_test.cc restart_test.cc
-  client_deadlines_test.cc detours_test.cc
+  client_deadlines_test.cc detours_test.cc lease_test.cc
   DEPS flotilla::sim LABELS slow seeds asan TIMEOUT 600)
 file(GLOB txn_scenarios CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/scenarios/*.cc)
 flotilla_test(txn_cluster_test SOURCES ${txn_scenarios} DEPS flotilla::sim LABELS asan)

@@ -26,7 +26,8 @@ class Ban:
 CODE = [
     Ban("absl-mutex", r"\babsl::(Mutex|MutexLock|CondVar|Notification)\b", "Mutex of common/base/mutex.h"),
     Ban("std-mutex", r"\bstd::(recursive_|shared_)?(mutex|condition_variable(_any)?)\b",
-        "Mutex and CondVar of common/base/mutex.h: annotated for clang", ("common/base/mutex.h", "tests/")),
+        "Mutex and CondVar of common/base/mutex.h: annotated for clang",
+        ("common/base/mutex.h", "client/sdk/include/", "tests/")),
     Ban("thread", r"\b(std::(thread|jthread|async)\b(?!::id)|pthread_create\b)", "a Stage of common/env/stage.h",
         ("common/env/", "common/tcp/", "common/http/", "common/rpc/", "main.cc", "tests/")),
     Ban("sleep", r"\b(std::this_thread::)?(sleep_for|sleep_until|usleep|nanosleep|absl::SleepFor)\b|(?<![\w.>])sleep\s*\(",

@@ -14,8 +14,6 @@ constexpr BackoffCurve kRetryBackoff = {std::chrono::milliseconds(1),
                                         std::chrono::milliseconds(100)};
 // A lock must last long enough for a heartbeat to renew it.
 constexpr std::chrono::milliseconds kMinLockTtl{300};
-// Longer times would overflow in nanoseconds, and mean "no limit" anyway.
-constexpr std::chrono::milliseconds kLongestTime = std::chrono::hours(24 * 365);
 
 }  // namespace
 

@@ -22,10 +22,11 @@
 namespace flotilla::client::boundary {
 
 // The base of txn::Engine, by which applications refer to it.
-struct TxnEngine {};
+struct TxnEngine : GuardedKeys {};
 
 struct TxnHandle {
   std::shared_ptr<txn::Session> session;
+  std::shared_ptr<const CallGuard> guard = nullptr;
 };
 
 }  // namespace flotilla::client::boundary

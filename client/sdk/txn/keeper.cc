@@ -34,7 +34,8 @@ void Keeper::SetPrimary(Hold hold, const std::string& primary) {
   const env::Instant now = services_->Now();
   MutexLock lock(mutex_);
   hold->txn.primary = primary;
-  hold->heartbeat_at = now + hold->txn.options.lock_ttl / kHeartbeatsPerTtl;
+  hold->heartbeat_at =
+      primary.empty() ? env::Instant::max() : now + hold->txn.options.lock_ttl / kHeartbeatsPerTtl;
 }
 
 void Keeper::Remove(Hold hold) {

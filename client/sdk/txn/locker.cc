@@ -25,6 +25,8 @@ class Locker final : public TxnFanout<&methods::kKvPessimisticLock> {
         demands_(std::move(plan.demands)),
         reads_values_(plan.reads_values),
         is_first_(plan.is_first),
+        may_skip_(plan.may_skip),
+        patience_(plan.patience()),
         callback_(std::move(callback)),
         taken_(key_count()) {}
 
@@ -39,6 +41,7 @@ class Locker final : public TxnFanout<&methods::kKvPessimisticLock> {
       if (demands_[i].must_not_exist) mutation.set_assertion(kvrpcpb::NotExist);
     }
     sent_at_ = services().Now();
+    ++unanswered_;
     request.set_primary_lock(txn_.primary);
     request.set_start_version(txn_.start_ts);
     request.set_for_update_ts(txn_.start_ts);
@@ -49,10 +52,9 @@ class Locker final : public TxnFanout<&methods::kKvPessimisticLock> {
     const bool is_single = part.size() == 1;
     request.set_wake_up_mode(is_single ? kvrpcpb::WakeUpModeForceLock : kvrpcpb::WakeUpModeNormal);
     // The answer must come before the request's own deadline.
-    const env::Duration wait =
-        std::min<env::Duration>({kStoreWait, part.PatienceLeft(txn_.options.lock_wait_timeout),
-                                 (part.budget().deadline() - sent_at_) / 2,
-                                 services().core().options().request_timeout / 2});
+    const env::Duration wait = std::min<env::Duration>(
+        {kStoreWait, part.PatienceLeft(patience_), (part.budget().deadline() - sent_at_) / 2,
+         services().core().options().request_timeout / 2});
     const int64_t wait_ms = std::chrono::duration_cast<std::chrono::milliseconds>(wait).count();
     const bool may_wait = is_single && wait_ms > 0;
     // Each further key of a crashed transaction would cost a whole wait. So while one is suspected,
@@ -63,6 +65,7 @@ class Locker final : public TxnFanout<&methods::kKvPessimisticLock> {
 
   void OnResponse(Part& part) override {
     const kvrpcpb::PessimisticLockResponse& response = part.response();
+    --unanswered_;
     if (response.errors().empty()) {
       absl::Status status = part.size() == 1 ? TakeOne(part) : Take(part);
       status.Update(CountValues(part));
@@ -81,7 +84,7 @@ class Locker final : public TxnFanout<&methods::kKvPessimisticLock> {
     // The store may end a wait with a conflict although the holder wrote nothing.
     if (error.has_conflict() && error.conflict().conflict_commit_ts() <= txn_.start_ts &&
         error.conflict().reason() == kvrpcpb::WriteConflict::PessimisticRetry &&
-        part.ResendAfterLock(txn_.options.lock_wait_timeout)) {
+        part.ResendAfterLock(patience_)) {
       return;
     }
     part.Done(ToStatus(services().codec(), txn_.start_ts, error, key(part.begin())));
@@ -139,7 +142,7 @@ class Locker final : public TxnFanout<&methods::kKvPessimisticLock> {
     }
     const std::chrono::milliseconds asked(part.request().wait_timeout());
     const bool has_waited = asked.count() > 0 && shared->Now() - sent_at_ >= asked / 2;
-    if (has_waited && part.PatienceLeft(txn_.options.lock_wait_timeout) > env::Duration::zero()) {
+    if (has_waited && part.PatienceLeft(patience_) > env::Duration::zero()) {
       // Returns to the queue at once, so that it keeps its turn. If the holder has expired, the
       // removal of its lock ends the new wait.
       const uint64_t held_ms = lock.duration_to_last_update_ms();
@@ -155,14 +158,19 @@ class Locker final : public TxnFanout<&methods::kKvPessimisticLock> {
       shared->metrics().lock_waits.Increment();
       return part.Resend();
     }
-    ResolveLocks(shared, {lock}, {}, part.budget(),
-                 [this, &part](absl::StatusOr<Resolution> resolution) {
-                   if (!resolution.ok()) return part.Done(resolution.status());
-                   if (!resolution->live) return part.Resend();
-                   if (part.ResendAfterLock(txn_.options.lock_wait_timeout)) return;
-                   part.Done(BlockedBy(services().codec(), TxnError::Kind::kLockWaitTimeout,
-                                       txn_.start_ts, *resolution->live));
-                 });
+    ResolveLocks(
+        shared, {lock}, {}, part.budget(), [this, &part](absl::StatusOr<Resolution> resolution) {
+          if (!resolution.ok()) return part.Done(resolution.status());
+          if (!resolution->live) return part.Resend();
+          if (part.ResendAfterLock(patience_)) return;
+          // An unanswered request may yet lock the key as the primary, so the transaction
+          // must not go on with another primary.
+          const bool must_restart = may_skip_ && is_first_ && unanswered_ > 0;
+          part.Done(
+              BlockedBy(services().codec(),
+                        must_restart ? TxnError::Kind::kConflict : TxnError::Kind::kLockWaitTimeout,
+                        txn_.start_ts, *resolution->live));
+        });
   }
 
   void Finish(absl::Status status) override {
@@ -174,9 +182,12 @@ class Locker final : public TxnFanout<&methods::kKvPessimisticLock> {
   const std::vector<LockPlan::Demand> demands_;
   const bool reads_values_;
   const bool is_first_;
+  const bool may_skip_;
+  const std::chrono::milliseconds patience_;
   Callback<std::vector<TakenLock>> callback_;
   std::vector<TakenLock> taken_;
   uint64_t value_bytes_ = 0;
+  int unanswered_ = 0;
   env::Instant sent_at_;
   // The last key that another transaction was found to hold.
   std::optional<size_t> locked_key_;
@@ -191,8 +202,7 @@ void TakeLocks(Services* services, LockPlan plan, Callback<std::vector<TakenLock
   const RetryBudget budget =
       plan.timeout.count() > 0
           ? services->core().BudgetFor(plan.timeout)
-          : RetryBudget::ForEachStep(options.timeout + plan.txn->options.lock_wait_timeout,
-                                     options.retry_budget);
+          : RetryBudget::ForEachStep(options.timeout + plan.patience(), options.retry_budget);
   (new Locker(services, std::move(plan), std::move(callback)))->Start(budget);
 }
 

@@ -31,6 +31,12 @@ struct LockPlan {
   // The transaction holds no lock yet, so its first wait cannot be part of a deadlock.
   bool is_first = false;
   std::chrono::milliseconds timeout{0};
+  // It does not wait for the lock of another transaction, and goes on without the key.
+  bool may_skip = false;
+
+  std::chrono::milliseconds patience() const {
+    return may_skip ? std::chrono::milliseconds(0) : txn->options.lock_wait_timeout;
+  }
 };
 
 struct TakenLock {

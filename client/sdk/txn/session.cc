@@ -226,8 +226,30 @@ void Session::GetForUpdate(std::vector<std::string> keys, Timeout timeout,
   Lock(std::move(keys), /*reads_values=*/true, timeout, std::move(then_get));
 }
 
+void Session::TryGetForUpdate(std::string key, Timeout timeout,
+                              Callback<std::optional<Pairs>> callback) {
+  if (!is_pessimistic()) {
+    const absl::Status refusal = absl::FailedPreconditionError(
+        "TryGetForUpdate needs TxnMode::kPessimistic, because other modes take no locks");
+    Abort(refusal);
+    return std::move(callback)(refusal);
+  }
+  auto then_get = [self = shared_from_this(), key, timeout,
+                   callback = std::move(callback)](absl::Status status) mutable {
+    if (IsLockWaitTimeout(status) && self->is_open()) return std::move(callback)(std::nullopt);
+    if (!status.ok()) return std::move(callback)(std::move(status));
+    self->Get({std::move(key)}, timeout, std::move(callback));
+  };
+  Lock({std::move(key)}, /*reads_values=*/true, timeout, std::move(then_get), /*may_skip=*/true);
+}
+
+bool Session::is_open() const {
+  MutexLock lock(mutex_);
+  return state_ != State::kEnded;
+}
+
 void Session::Lock(std::vector<std::string> keys, bool reads_values, Timeout timeout,
-                   StatusCallback callback) {
+                   StatusCallback callback, bool may_skip) {
   SortUnique(keys);
   Items items;
   absl::Status status;
@@ -245,20 +267,26 @@ void Session::Lock(std::vector<std::string> keys, bool reads_values, Timeout tim
   }
   if (!status.ok()) Abort(status);
   if (!status.ok() || items.empty()) return std::move(callback)(std::move(status));
-  LockItems(std::move(items), reads_values, timeout,
-            [self = shared_from_this(), callback = std::move(callback)](absl::Status done) mutable {
-              if (done.ok()) {
-                MutexLock lock(self->mutex_);
-                self->state_ = State::kOpen;
-                done = self->aborted_while_busy_;
-              }
-              if (!done.ok()) self->Abort(done);
-              std::move(callback)(std::move(done));
-            });
+  auto reopen = [self = shared_from_this(),
+                 callback = std::move(callback)](absl::Status done) mutable {
+    absl::Status aborted;
+    {
+      MutexLock lock(self->mutex_);
+      if (self->state_ == State::kBusy) {
+        self->state_ = State::kOpen;
+        aborted = self->aborted_while_busy_;
+      }
+    }
+    if (!aborted.ok()) self->Abort(done = aborted);
+    std::move(callback)(std::move(done));
+  };
+  LockItems(std::move(items), reads_values, timeout, std::move(reopen), may_skip);
 }
 
-void Session::LockItems(Items items, bool reads_values, Timeout timeout, StatusCallback callback) {
-  LockPlan plan{.txn = &txn_, .reads_values = reads_values, .timeout = timeout};
+void Session::LockItems(Items items, bool reads_values, Timeout timeout, StatusCallback callback,
+                        bool may_skip) {
+  LockPlan plan{
+      .txn = &txn_, .reads_values = reads_values, .timeout = timeout, .may_skip = may_skip};
   plan.keys.owner = shared_from_this();
   {
     MutexLock lock(mutex_);
@@ -273,10 +301,23 @@ void Session::LockItems(Items items, bool reads_values, Timeout timeout, StatusC
     }
   }
   TakeLocks(services_, std::move(plan),
-            [this, items = std::move(items), reads_values,
+            [this, items = std::move(items), reads_values, may_skip,
              callback = std::move(callback)](absl::StatusOr<std::vector<TakenLock>> taken) mutable {
+              if (may_skip && IsLockWaitTimeout(taken.status())) {
+                TakeBack(*items.front());
+                return std::move(callback)(taken.status());
+              }
               std::move(callback)(OnLocked(items, reads_values, std::move(taken)));
             });
+}
+
+void Session::TakeBack(WriteBuffer::Item& item) {
+  MutexLock lock(mutex_);
+  if (txn_.primary == item.first) {
+    txn_.primary.clear();
+    keeper_->SetPrimary(hold_, "");
+  }
+  buffer_.ForgetLock(item);
 }
 
 absl::Status Session::OnLocked(const Items& items, bool reads_values,

@@ -70,8 +70,10 @@ class Session : public std::enable_shared_from_this<Session> {
   void Get(std::vector<std::string> keys, Timeout timeout, Callback<Pairs> callback);
   void Scan(KeyRange range, const ScanOptions& options, Callback<Pairs> callback);
   void GetForUpdate(std::vector<std::string> keys, Timeout timeout, Callback<Pairs> callback);
+  // Returns nothing, and stays open, if another transaction holds the key's lock.
+  void TryGetForUpdate(std::string key, Timeout timeout, Callback<std::optional<Pairs>> callback);
   void Lock(std::vector<std::string> keys, bool reads_values, Timeout timeout,
-            StatusCallback callback);
+            StatusCallback callback, bool may_skip = false);
   void Commit(Timeout timeout, Callback<CommitResult> callback);
   void Rollback(Timeout timeout, StatusCallback callback);
 
@@ -81,6 +83,7 @@ class Session : public std::enable_shared_from_this<Session> {
   using Items = std::vector<WriteBuffer::Item*>;
 
   bool is_pessimistic() const { return txn_.options.mode == TxnMode::kPessimistic; }
+  bool is_open() const;
   ReadView View(Timeout timeout) const;
   absl::Status CheckReadable() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   absl::Status CheckOpen() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
@@ -93,14 +96,17 @@ class Session : public std::enable_shared_from_this<Session> {
   Keys LockedKeys() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void UnlockInBackground(Keys keys);
   // Takes pessimistic locks; a failure ends the transaction. REQUIRES: it is busy.
-  void LockItems(Items items, bool reads_values, Timeout timeout, StatusCallback callback);
+  // With `may_skip` there is one item, and a lock wait timeout only takes the request back.
+  void LockItems(Items items, bool reads_values, Timeout timeout, StatusCallback callback,
+                 bool may_skip = false);
+  void TakeBack(WriteBuffer::Item& item);
   absl::Status OnLocked(const Items& items, bool reads_values,
                         absl::StatusOr<std::vector<TakenLock>> taken);
   void CommitLocked(Timeout timeout, Callback<CommitResult> callback);
 
   Services* const services_;
   Keeper* const keeper_;
-  // The primary is set once, while it is busy and before any request reads it.
+  // The primary changes only while it is busy and holds no lock, so no request reads it then.
   TxnIdentity txn_;
   const Attempt attempt_;
   const ReadFrom read_from_;

@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/debugging/leak_check.h"
 #include "client/sdk/boundary_client.h"
 #include "client/sdk/txn/engine.h"
 #include "client/sdk/txn/inspection.h"
@@ -32,7 +33,8 @@ std::string_view TextOf(const boundary::Bytes& bytes) { return {bytes.data, byte
 // Where an answer goes. Called with the result of any command.
 class Reply {
  public:
-  Reply(boundary::TxnDone done, void* context) : done_(done), context_(context) {}
+  Reply(boundary::TxnDone done, void* context, const CallGuard* guard = nullptr)
+      : done_(done), context_(context), guard_(guard) {}
 
   // Counts the call as in flight until it is answered.
   absl::Status Begin(Services* services, TxnOperation operation) {
@@ -69,19 +71,23 @@ class Reply {
   }
 
  private:
-  void SendResult(const RawClient::Pairs& pairs) const {
+  void SendResult(const std::optional<RawClient::Pairs>& pairs) const {
+    pairs.has_value() ? SendResult(*pairs, /*is_locked=*/true) : Send({});
+  }
+  void SendResult(const RawClient::Pairs& pairs, bool is_locked = false) const {
     std::vector<boundary::Pair> views;
     views.reserve(pairs.size());
     for (const KeyValue& pair : pairs) views.push_back(internal::PairOf(pair.key, pair.value));
     TxnAnswer answer;
     answer.pairs = views.data();
     answer.pair_count = views.size();
+    answer.is_resolved = is_locked;
     Send(answer);
   }
   void SendResult(Engine::SessionRef session) const {
     TxnAnswer answer;
     answer.timestamp = session->start_ts();
-    answer.handle = new boundary::TxnHandle{std::move(session)};
+    answer.handle = new boundary::TxnHandle{std::move(session), CallGuard::Share(guard_)};
     Send(answer);
   }
   void SendResult(const CommitResult& result) const {
@@ -134,14 +140,19 @@ class Reply {
   }
 
   void Send(const TxnAnswer& answer, const absl::Status& status = absl::OkStatus()) const {
-    if (services_ == nullptr) return done_(context_, &answer);
-    services_->metrics().OnOperation(operation_, status, services_->Now() - start_);
-    done_(context_, &answer);
-    services_->core().EndOperation();
+    if (services_ != nullptr) {
+      services_->metrics().OnOperation(operation_, status, services_->Now() - start_);
+    }
+    {
+      const env::ApplicationCode application;
+      done_(context_, &answer);
+    }
+    if (services_ != nullptr) services_->core().EndOperation();
   }
 
   boundary::TxnDone done_;
   void* context_;
+  const CallGuard* guard_;
   Services* services_ = nullptr;  // Null: the call is not counted.
   TxnOperation operation_ = TxnOperation::kAdmin;
   env::Instant start_;
@@ -183,6 +194,7 @@ std::optional<TxnOperation> OperationOf(TxnCommand command) {
     case TxnCommand::kScan:
       return TxnOperation::kScan;
     case TxnCommand::kGetForUpdate:
+    case TxnCommand::kTryGetForUpdate:
     case TxnCommand::kLock:
       return TxnOperation::kLock;
     case TxnCommand::kCommit:
@@ -266,6 +278,8 @@ void StartOnSession(Engine& engine, Session& session, const TxnRequest& request,
       return session.Scan(given.range(), given.scan_options(), reply);
     case TxnCommand::kGetForUpdate:
       return session.GetForUpdate(given.keys(), given.timeout(), reply);
+    case TxnCommand::kTryGetForUpdate:
+      return session.TryGetForUpdate(given.key(), given.timeout(), reply);
     case TxnCommand::kLock:
       return session.Lock(given.keys(), /*reads_values=*/false, given.timeout(), reply);
     case TxnCommand::kCommit:
@@ -312,7 +326,46 @@ bool IsEssential(TxnCommand command) {
   return command == TxnCommand::kPut || command == TxnCommand::kInsert ||
          command == TxnCommand::kDelete || command == TxnCommand::kGetForUpdate ||
          command == TxnCommand::kLock || command == TxnCommand::kExpect ||
-         command == TxnCommand::kExpectAbsent;
+         command == TxnCommand::kExpectAbsent || command == TxnCommand::kTryGetForUpdate;
+}
+
+// By TxnCommand. Those without a name do not reach the cluster.
+constexpr std::string_view kTxnCommandNames[] = {"",
+                                                 "",
+                                                 "",
+                                                 "",
+                                                 "",
+                                                 "txn.get",
+                                                 "txn.scan",
+                                                 "txn.get_for_update",
+                                                 "txn.lock",
+                                                 "txn.commit",
+                                                 "txn.rollback",
+                                                 "txn.retry",
+                                                 "txn.begin",
+                                                 "txn.snapshot",
+                                                 "txn.timestamp",
+                                                 "txn.get_latest",
+                                                 "txn.scan_locks",
+                                                 "txn.resolve_lock",
+                                                 "txn.history",
+                                                 "txn.delete_range",
+                                                 "",
+                                                 "",
+                                                 "",
+                                                 "txn.try_get_for_update"};
+static_assert(std::size(kTxnCommandNames) == static_cast<size_t>(TxnCommand::kTryGetForUpdate) + 1);
+
+void TraceCommand(const Engine& engine, const TxnRequest& request, boundary::TxnDone& done,
+                  void*& context) {
+  const std::string_view name = kTxnCommandNames[static_cast<size_t>(request.command)];
+  if (name.empty()) return;
+  engine.guard->Trace({{name.data(), name.size()},
+                       internal::View(engine.keyspace),
+                       request.pair_count == 0 ? boundary::Bytes() : request.pairs->key,
+                       request.pair_count,
+                       request.handle == nullptr ? 0 : request.handle->session->start_ts()},
+                      done, context);
 }
 
 void StartCommand(Engine& engine, const TxnRequest& request, Reply reply) {
@@ -338,18 +391,35 @@ namespace flotilla::client::boundary {
 extern "C" {
 
 TxnEngine* flotilla_client_v1_txn_open(Client* client, TxnDone done, void* context) {
-  const absl::Status status = client->connection->OpenTransactions();
-  if (status.ok()) return &client->connection->txn_engine();
+  const env::LibraryCode library;
+  ClusterConnection& connection = client->guard->connection();
+  const absl::Status status = connection.OpenTransactions();
+  if (status.ok()) return &connection.txn_engine();
   txn::Reply{done, context}(status);
   return nullptr;
 }
 
 void flotilla_client_v1_txn_start(TxnEngine* engine, const TxnRequest* request, TxnDone done,
                                   void* context) {
-  txn::StartCommand(*static_cast<txn::Engine*>(engine), *request, {done, context});
+  const env::LibraryCode library;
+  // A handle may have outlived its engine.
+  const CallGuard* const guard = request->handle ? request->handle->guard.get() : engine->guard;
+  if (const absl::Status status = CallGuard::CheckCall(guard); !status.ok()) {
+    return txn::Reply{done, context}(status);
+  }
+  txn::Engine& whole = *static_cast<txn::Engine*>(engine);
+  if (guard != nullptr && guard->has_hook()) txn::TraceCommand(whole, *request, done, context);
+  txn::StartCommand(whole, *request, {done, context, guard});
 }
 
-void flotilla_client_v1_txn_release(TxnHandle* handle) { delete handle; }
+void flotilla_client_v1_txn_release(TxnHandle* handle) {
+  const env::LibraryCode library;
+  if (!CallGuard::MayRelease(handle->guard.get(), "transaction or snapshot")) {
+    absl::IgnoreLeak(handle);
+    return;
+  }
+  delete handle;
+}
 
 }  // extern "C"
 

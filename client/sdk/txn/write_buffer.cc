@@ -58,6 +58,13 @@ absl::StatusOr<WriteBuffer::Item*> WriteBuffer::WantLock(std::string key) {
   return &*item;
 }
 
+void WriteBuffer::ForgetLock(Item& item) {
+  item.second.wants_lock = false;
+  if (item.second.write.is_set) return;
+  bytes_ -= kEntryBytes + item.first.size();
+  items_.erase(items_.find(item.first));
+}
+
 absl::Status WriteBuffer::SetLockedValue(Item& item, std::optional<std::string> value) {
   RETURN_IF_ERROR(Charge(ValueBytes(value)));
   item.second.locked_value = std::move(value);

@@ -60,6 +60,8 @@ class WriteBuffer {
   // Without a `value` it deletes the key. All of these fail with ResourceExhausted at the limit.
   absl::Status Set(std::string key, std::optional<std::string> value, bool must_not_exist);
   absl::StatusOr<Item*> WantLock(std::string key);
+  // Undoes WantLock.
+  void ForgetLock(Item& item);
   absl::Status SetLockedValue(Item& item, std::optional<std::string> value);
   // Fails with InvalidArgument if another value is already expected of the key.
   absl::Status Expect(std::string key, std::optional<std::string> value);

@@ -225,8 +225,8 @@ class ConditionalWrite : public std::enable_shared_from_this<ConditionalWrite> {
       keyspace.raw->CompareAndSwapAsync(write_.pair.key, std::move(current), write_.pair.value,
                                         OptionsOf(write_), std::move(done));
     } else {
-      keyspace.data_sets->CompareAndDeleteAsync(write_.pair.key, *std::move(current), {},
-                                                std::move(done));
+      keyspace.raw->CompareAndDeleteAsync(write_.pair.key, *std::move(current), {},
+                                          std::move(done));
     }
   }
 

@@ -40,10 +40,6 @@ class ScanOnlyClient final : public client::DataSetClient {
   void BatchPutTimedAsync(Pairs, client::WriteOptions, client::RawClient::StatusCallback) override {
     Refuse();
   }
-  void CompareAndDeleteAsync(std::string, std::string, client::CallOptions,
-                             client::RawClient::Callback<client::CasResult>) override {
-    Refuse();
-  }
   void SumAsync(Range, client::CallOptions,
                 client::RawClient::Callback<client::RangeSums>) override {
     Refuse();

@@ -118,6 +118,14 @@ class AsyncClient {
                                   std::move(done));
     });
   }
+  Result<CasResult> CompareAndDelete(std::string key, std::string expected,
+                                     CallOptions options = {}) const {
+    return Write<absl::StatusOr<CasResult>>([client = client_, key = std::move(key),
+                                             expected = std::move(expected),
+                                             options](auto done) mutable {
+      client->CompareAndDeleteAsync(std::move(key), std::move(expected), options, std::move(done));
+    });
+  }
   // Counter::Add. The counter may be destroyed before the operation ends.
   Result<int64_t> Add(const Counter& counter, int64_t delta, WriteOptions options = {}) const {
     return Write<absl::StatusOr<int64_t>>([counter, delta, options](auto done) mutable {

@@ -42,7 +42,7 @@ class Counter {
   // its latest addition.
   absl::StatusOr<int64_t> Add(int64_t delta, WriteOptions options = {}) const {
     return internal::WaitFor<absl::StatusOr<int64_t>>(
-        [&](auto done) { AddAsync(delta, options, std::move(done)); });
+        client_->core(), [&](auto done) { AddAsync(delta, options, std::move(done)); });
   }
   void AddAsync(int64_t delta, WriteOptions options, RawClient::Callback<int64_t> callback) const {
     auto addition =

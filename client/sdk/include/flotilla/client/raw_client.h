@@ -91,39 +91,40 @@ class RawClient {
   // The blocking forms.
   absl::StatusOr<Value> Get(std::string key, CallOptions options = {}) {
     return internal::WaitFor<absl::StatusOr<Value>>(
-        [&](auto done) { GetAsync(std::move(key), options, std::move(done)); });
+        core(), [&](auto done) { GetAsync(std::move(key), options, std::move(done)); });
   }
   absl::Status Put(std::string key, std::string value, WriteOptions options = {}) {
-    return internal::WaitFor<absl::Status>(
-        [&](auto done) { PutAsync(std::move(key), std::move(value), options, std::move(done)); });
+    return internal::WaitFor<absl::Status>(core(), [&](auto done) {
+      PutAsync(std::move(key), std::move(value), options, std::move(done));
+    });
   }
   absl::Status Delete(std::string key, CallOptions options = {}) {
     return internal::WaitFor<absl::Status>(
-        [&](auto done) { DeleteAsync(std::move(key), options, std::move(done)); });
+        core(), [&](auto done) { DeleteAsync(std::move(key), options, std::move(done)); });
   }
   absl::StatusOr<Pairs> BatchGet(std::vector<std::string> keys, CallOptions options = {}) {
     return internal::WaitFor<absl::StatusOr<Pairs>>(
-        [&](auto done) { BatchGetAsync(std::move(keys), options, std::move(done)); });
+        core(), [&](auto done) { BatchGetAsync(std::move(keys), options, std::move(done)); });
   }
   absl::Status BatchPut(Pairs pairs, WriteOptions options = {}) {
     return internal::WaitFor<absl::Status>(
-        [&](auto done) { BatchPutAsync(std::move(pairs), options, std::move(done)); });
+        core(), [&](auto done) { BatchPutAsync(std::move(pairs), options, std::move(done)); });
   }
   absl::Status BatchDelete(std::vector<std::string> keys, CallOptions options = {}) {
     return internal::WaitFor<absl::Status>(
-        [&](auto done) { BatchDeleteAsync(std::move(keys), options, std::move(done)); });
+        core(), [&](auto done) { BatchDeleteAsync(std::move(keys), options, std::move(done)); });
   }
   absl::StatusOr<Pairs> Scan(Range range, ScanOptions options = {}) {
     return internal::WaitFor<absl::StatusOr<Pairs>>(
-        [&](auto done) { ScanAsync(std::move(range), options, std::move(done)); });
+        core(), [&](auto done) { ScanAsync(std::move(range), options, std::move(done)); });
   }
   absl::Status DeleteRange(Range range, CallOptions options = {}) {
     return internal::WaitFor<absl::Status>(
-        [&](auto done) { DeleteRangeAsync(std::move(range), options, std::move(done)); });
+        core(), [&](auto done) { DeleteRangeAsync(std::move(range), options, std::move(done)); });
   }
   absl::StatusOr<CasResult> CompareAndSwap(std::string key, Value expected, std::string value,
                                            WriteOptions options = {}) {
-    return internal::WaitFor<absl::StatusOr<CasResult>>([&](auto done) {
+    return internal::WaitFor<absl::StatusOr<CasResult>>(core(), [&](auto done) {
       CompareAndSwapAsync(std::move(key), std::move(expected), std::move(value), options,
                           std::move(done));
     });
@@ -131,11 +132,11 @@ class RawClient {
   absl::StatusOr<std::optional<std::chrono::seconds>> GetTtl(std::string key,
                                                              CallOptions options = {}) {
     return internal::WaitFor<absl::StatusOr<std::optional<std::chrono::seconds>>>(
-        [&](auto done) { GetTtlAsync(std::move(key), options, std::move(done)); });
+        core(), [&](auto done) { GetTtlAsync(std::move(key), options, std::move(done)); });
   }
   absl::StatusOr<Checksum> ComputeChecksum(Range range, CallOptions options = {}) {
     return internal::WaitFor<absl::StatusOr<Checksum>>(
-        [&](auto done) { ChecksumAsync(std::move(range), options, std::move(done)); });
+        core(), [&](auto done) { ChecksumAsync(std::move(range), options, std::move(done)); });
   }
 
   // The checksum of one pair as the cluster computes it, to compare what was written with what is
@@ -168,12 +169,12 @@ class RawClient {
   absl::StatusOr<std::vector<Value>> GroupGet(std::vector<std::string> keys,
                                               CallOptions options = {}) {
     return internal::WaitFor<absl::StatusOr<std::vector<Value>>>(
-        [&](auto done) { GroupGetAsync(std::move(keys), options, std::move(done)); });
+        core(), [&](auto done) { GroupGetAsync(std::move(keys), options, std::move(done)); });
   }
   absl::StatusOr<GroupCasResult> GroupCompareAndSwap(std::vector<GroupCondition> conditions,
                                                      std::vector<GroupMutation> mutations,
                                                      CallOptions options = {}) {
-    return internal::WaitFor<absl::StatusOr<GroupCasResult>>([&](auto done) {
+    return internal::WaitFor<absl::StatusOr<GroupCasResult>>(core(), [&](auto done) {
       GroupCompareAndSwapAsync(std::move(conditions), std::move(mutations), options,
                                std::move(done));
     });
@@ -184,6 +185,19 @@ class RawClient {
 
   // For RunQuery (query.h). Null: this RawClient runs no queries.
   virtual boundary::RawCore* core() { return nullptr; }
+
+  // Deletes the key if it holds `expected`.
+  // NOLINTNEXTLINE(performance-unnecessary-value-param): overrides move from them.
+  virtual void CompareAndDeleteAsync(std::string, std::string /*expected*/, CallOptions,
+                                     Callback<CasResult> callback) {
+    std::move(callback)(absl::UnimplementedError("this RawClient has no compare-and-delete"));
+  }
+  absl::StatusOr<CasResult> CompareAndDelete(std::string key, std::string expected,
+                                             CallOptions options = {}) {
+    return internal::WaitFor<absl::StatusOr<CasResult>>(core(), [&](auto done) {
+      CompareAndDeleteAsync(std::move(key), std::move(expected), options, std::move(done));
+    });
+  }
 };
 
 // Reaches PD and learns the keyspace. Unavailable when no PD member answers within

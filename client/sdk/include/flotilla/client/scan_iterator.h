@@ -46,14 +46,18 @@ class ScanPager {
             [&client](const Range& rest, const ScanOptions& next, RawClient::Callback<Pairs> done) {
               client.ScanAsync(rest, next, std::move(done));
             }),
-        place_(std::make_shared<Place>(std::move(range), options)) {}
+        place_(std::make_shared<Place>(std::move(range), options)) {
+    if constexpr (requires { client.core(); }) raw_ = client.core();
+    if constexpr (requires { client.handle(); }) snapshot_ = client.handle();
+  }
   ScanPager(ScanPager&&) = default;
   ScanPager& operator=(ScanPager&&) = default;
 
   // The next rows, at least one; none at the end. After a failure the same page can be read again.
   absl::StatusOr<Pairs> NextPage() {
+    if (internal::IsOwnThread(snapshot_)) return internal::BlockingInCallback();
     return internal::WaitFor<absl::StatusOr<Pairs>>(
-        [this](auto done) { NextPageAsync(std::move(done)); });
+        raw_, [this](auto done) { NextPageAsync(std::move(done)); });
   }
   // The pager may be destroyed before `callback` is called.
   void NextPageAsync(RawClient::Callback<Pairs> callback) {
@@ -112,6 +116,8 @@ class ScanPager {
 
   std::function<void(const Range&, const ScanOptions&, RawClient::Callback<Pairs>)> scan_;
   std::shared_ptr<Place> place_;
+  const boundary::RawCore* raw_ = nullptr;
+  const boundary::TxnHandle* snapshot_ = nullptr;
 };
 
 // The rows of a scan. Not thread-safe.

@@ -65,16 +65,16 @@ class Snapshot {
 
   absl::StatusOr<Value> Get(std::string_view key, CallOptions options = {}) const {
     return internal::WaitFor<absl::StatusOr<Value>>(
-        [&](auto done) { GetAsync(key, options, std::move(done)); });
+        handle(), [&](auto done) { GetAsync(key, options, std::move(done)); });
   }
   absl::StatusOr<Pairs> BatchGet(const std::vector<std::string>& keys,
                                  CallOptions options = {}) const {
     return internal::WaitFor<absl::StatusOr<Pairs>>(
-        [&](auto done) { BatchGetAsync(keys, options, std::move(done)); });
+        handle(), [&](auto done) { BatchGetAsync(keys, options, std::move(done)); });
   }
   absl::StatusOr<Pairs> Scan(const Range& range, ScanOptions options = {}) const {
     return internal::WaitFor<absl::StatusOr<Pairs>>(
-        [&](auto done) { ScanAsync(range, options, std::move(done)); });
+        handle(), [&](auto done) { ScanAsync(range, options, std::move(done)); });
   }
 
  protected:
@@ -158,6 +158,16 @@ class Transaction : public Snapshot {
         .With(internal::PairOf(key))
         .Start(std::move(callback), internal::ValueIn);
   }
+  // For pessimistic transactions that can take another key instead, as the workers of a queue. If
+  // a running transaction holds the lock, it does not wait, and this transaction stays open.
+  void TryGetForUpdateAsync(std::string_view key, CallOptions options,
+                            Callback<TryResult> callback) {
+    Call(Command::kTryGetForUpdate, options)
+        .With(internal::PairOf(key))
+        .Start(std::move(callback), [](const boundary::TxnAnswer& answer) {
+          return TryResult{answer.is_resolved, internal::ValueIn(answer)};
+        });
+  }
   // Locks in key order, so that two such calls do not deadlock.
   void BatchGetForUpdateAsync(const std::vector<std::string>& keys, CallOptions options,
                               Callback<Pairs> callback) {
@@ -193,24 +203,28 @@ class Transaction : public Snapshot {
 
   absl::StatusOr<Value> GetForUpdate(std::string_view key, CallOptions options = {}) {
     return internal::WaitFor<absl::StatusOr<Value>>(
-        [&](auto done) { GetForUpdateAsync(key, options, std::move(done)); });
+        handle(), [&](auto done) { GetForUpdateAsync(key, options, std::move(done)); });
+  }
+  absl::StatusOr<TryResult> TryGetForUpdate(std::string_view key, CallOptions options = {}) {
+    return internal::WaitFor<absl::StatusOr<TryResult>>(
+        handle(), [&](auto done) { TryGetForUpdateAsync(key, options, std::move(done)); });
   }
   absl::StatusOr<Pairs> BatchGetForUpdate(const std::vector<std::string>& keys,
                                           CallOptions options = {}) {
     return internal::WaitFor<absl::StatusOr<Pairs>>(
-        [&](auto done) { BatchGetForUpdateAsync(keys, options, std::move(done)); });
+        handle(), [&](auto done) { BatchGetForUpdateAsync(keys, options, std::move(done)); });
   }
   absl::Status Lock(const std::vector<std::string>& keys, CallOptions options = {}) {
     return internal::WaitFor<absl::Status>(
-        [&](auto done) { LockAsync(keys, options, std::move(done)); });
+        handle(), [&](auto done) { LockAsync(keys, options, std::move(done)); });
   }
   absl::StatusOr<CommitResult> Commit(CallOptions options = {}) {
     return internal::WaitFor<absl::StatusOr<CommitResult>>(
-        [&](auto done) { CommitAsync(options, std::move(done)); });
+        handle(), [&](auto done) { CommitAsync(options, std::move(done)); });
   }
   absl::Status Rollback(CallOptions options = {}) {
     return internal::WaitFor<absl::Status>(
-        [&](auto done) { RollbackAsync(options, std::move(done)); });
+        handle(), [&](auto done) { RollbackAsync(options, std::move(done)); });
   }
 };
 

@@ -76,7 +76,7 @@ class TxnClient {
         return commit.status();
       }
       txn = internal::WaitFor<absl::StatusOr<Transaction>>(
-          [&](auto done) { txn->RetryAsync(std::move(done)); });
+          engine_, [&](auto done) { txn->RetryAsync(std::move(done)); });
       if (absl::IsAborted(txn.status())) return commit.status();
     }
     return txn.status();
@@ -147,38 +147,38 @@ class TxnClient {
   // The blocking forms.
   absl::StatusOr<Transaction> Begin(const TxnOptions& options = {}) {
     return internal::WaitFor<absl::StatusOr<Transaction>>(
-        [&](auto done) { BeginAsync(options, std::move(done)); });
+        engine_, [&](auto done) { BeginAsync(options, std::move(done)); });
   }
   absl::StatusOr<Snapshot> OpenSnapshot(const SnapshotOptions& options = {}) {
     return internal::WaitFor<absl::StatusOr<Snapshot>>(
-        [&](auto done) { OpenSnapshotAsync(options, std::move(done)); });
+        engine_, [&](auto done) { OpenSnapshotAsync(options, std::move(done)); });
   }
   absl::StatusOr<Value> Get(std::string_view key, CallOptions options = {}) {
     return internal::WaitFor<absl::StatusOr<Value>>(
-        [&](auto done) { GetAsync(key, options, std::move(done)); });
+        engine_, [&](auto done) { GetAsync(key, options, std::move(done)); });
   }
   absl::StatusOr<Timestamp> CurrentTimestamp(CallOptions options = {}) {
     return internal::WaitFor<absl::StatusOr<Timestamp>>(
-        [&](auto done) { CurrentTimestampAsync(options, std::move(done)); });
+        engine_, [&](auto done) { CurrentTimestampAsync(options, std::move(done)); });
   }
   absl::StatusOr<std::vector<LockRecord>> ScanLocks(const Range& range, uint64_t limit = 0,
                                                     CallOptions options = {}) {
     return internal::WaitFor<absl::StatusOr<std::vector<LockRecord>>>(
-        [&](auto done) { ScanLocksAsync(range, limit, options, std::move(done)); });
+        engine_, [&](auto done) { ScanLocksAsync(range, limit, options, std::move(done)); });
   }
   absl::StatusOr<LockResolution> ResolveLock(const LockRecord& lock,
                                              ResolveWhen when = ResolveWhen::kExpired,
                                              CallOptions options = {}) {
     return internal::WaitFor<absl::StatusOr<LockResolution>>(
-        [&](auto done) { ResolveLockAsync(lock, when, options, std::move(done)); });
+        engine_, [&](auto done) { ResolveLockAsync(lock, when, options, std::move(done)); });
   }
   absl::StatusOr<KeyHistory> GetHistory(std::string_view key, CallOptions options = {}) {
     return internal::WaitFor<absl::StatusOr<KeyHistory>>(
-        [&](auto done) { GetHistoryAsync(key, options, std::move(done)); });
+        engine_, [&](auto done) { GetHistoryAsync(key, options, std::move(done)); });
   }
   absl::Status DeleteRange(const Range& range, CallOptions options = {}) {
     return internal::WaitFor<absl::Status>(
-        [&](auto done) { DeleteRangeAsync(range, options, std::move(done)); });
+        engine_, [&](auto done) { DeleteRangeAsync(range, options, std::move(done)); });
   }
 
   // For Watch (watch.h).

@@ -68,6 +68,12 @@ struct CommitResult {
   uint32_t attempts = 1;
 };
 
+struct TryResult {
+  // False: another transaction holds the lock, and nothing was read.
+  bool is_acquired = false;
+  std::optional<std::string> value;
+};
+
 // All three return the same data. If a replica cannot answer, the leader does.
 enum class ReadFrom : int32_t {
   kLeader,

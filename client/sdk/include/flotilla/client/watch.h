@@ -11,6 +11,7 @@
 // client, and the client must outlive it. It waits out any outage. OK: the callback has returned
 // false. IsSnapshotTooOld: garbage collection has removed changes that the feed had not read, or
 // a recovery or a failover may have lost some that it had. Begin again with the contents.
+// change_stream.h has the same for coroutines.
 #ifndef FLOTILLA_CLIENT_WATCH_H_
 #define FLOTILLA_CLIENT_WATCH_H_
 
@@ -102,33 +103,42 @@ inline Change ChangeIn(const boundary::WatchEvent& event) {
           std::chrono::milliseconds(event.expires_at_ms)};
 }
 
-inline absl::Status CallWatch(boundary::RawCore* raw, boundary::TxnEngine* transactions,
-                              const WatchOptions& options, const OnChanges& on_changes) {
-  struct Caller {
-    const OnChanges& on_changes;
-    absl::Status status;
-  } caller{on_changes, absl::OkStatus()};
-  boundary::WatchCallbacks callbacks;
-  callbacks.on_changes = [](void* context, const boundary::WatchEvent* events, size_t count,
-                            uint64_t resolved, boundary::Bytes delay) {
+// The context of its own `callbacks`.
+struct WatchCaller {
+  static bool Pass(void* context, const boundary::WatchEvent* events, size_t count,
+                   uint64_t resolved, boundary::Bytes delay) {
     Changes changes{{}, resolved, Copy(delay)};
     changes.events.reserve(count);
     for (size_t i = 0; i < count; ++i) changes.events.push_back(ChangeIn(events[i]));
-    return static_cast<Caller*>(context)->on_changes(changes);
-  };
-  callbacks.on_end = [](void* context, const boundary::TxnAnswer* answer) {
-    static_cast<Caller*>(context)->status = StatusIn(*answer);
-  };
-  const boundary::WatchRequest request{raw,
-                                       transactions,
-                                       {View(options.range.start), View(options.range.end)},
-                                       View(options.feed),
-                                       options.after,
-                                       options.progress_interval.count(),
-                                       options.with_contents,
-                                       options.with_old_values,
-                                       options.order == ChangeOrder::kByCommit};
-  boundary::flotilla_client_v1_watch(&request, &callbacks, &caller);
+    return static_cast<WatchCaller*>(context)->on_changes(changes);
+  }
+  static void End(void* context, const boundary::TxnAnswer* answer) {
+    static_cast<WatchCaller*>(context)->status = StatusIn(*answer);
+  }
+
+  const OnChanges& on_changes;
+  absl::Status status = absl::OkStatus();
+  boundary::WatchCallbacks callbacks = {&Pass, &End};
+};
+
+inline boundary::WatchRequest RequestOf(boundary::RawCore* raw, boundary::TxnEngine* transactions,
+                                        const WatchOptions& options) {
+  return {raw,
+          transactions,
+          {View(options.range.start), View(options.range.end)},
+          View(options.feed),
+          options.after,
+          options.progress_interval.count(),
+          options.with_contents,
+          options.with_old_values,
+          options.order == ChangeOrder::kByCommit};
+}
+
+inline absl::Status CallWatch(boundary::RawCore* raw, boundary::TxnEngine* transactions,
+                              const WatchOptions& options, const OnChanges& on_changes) {
+  WatchCaller caller{on_changes};
+  const boundary::WatchRequest request = RequestOf(raw, transactions, options);
+  boundary::flotilla_client_v1_watch(&request, &caller.callbacks, &caller);
   return caller.status;
 }
 

@@ -21,6 +21,20 @@ inline absl::Status StatusOf(const boundary::Answer& answer) {
   return absl::Status(static_cast<absl::StatusCode>(answer.code), Copy(answer.message));
 }
 
+// A boundary::Done whose context is an absl::Status.
+inline void KeepStatus(void* context, const boundary::Answer* answer) {
+  *static_cast<absl::Status*>(context) = StatusOf(*answer);
+}
+
+inline std::string MetricsOf(boundary::Client* client) {
+  std::string text;
+  const boundary::Done copy = [](void* context, const boundary::Answer* answer) {
+    *static_cast<std::string*>(context) = Copy(answer->message);
+  };
+  boundary::flotilla_client_v1_metrics(client, copy, &text);
+  return text;
+}
+
 // Takes an answer, and gives `callback` its failure or what `convert` makes of it.
 template <typename Callback, typename Convert>
 auto AnswerTo(Callback callback, Convert convert) {

@@ -75,9 +75,12 @@ class BoundClient final : public RawClient {
     const boundary::Bytes old = expected ? View(*expected) : boundary::Bytes();
     boundary::Request request = Ask(boundary::kCompareAndSwap, options, &pair);
     if (expected) request.expected = &old;
-    Start(request, std::move(callback), [](const boundary::Answer& answer) {
-      return CasResult{answer.swapped, ValueIn(answer)};
-    });
+    Start(request, std::move(callback), SwapIn);
+  }
+  void CompareAndDeleteAsync(std::string key, std::string expected, CallOptions options,
+                             Callback<CasResult> callback) override {
+    const boundary::Pair pair{View(key), View(expected)};
+    Start(Ask(boundary::kCompareAndDelete, options, &pair), std::move(callback), SwapIn);
   }
   void GetTtlAsync(std::string key, CallOptions options,
                    Callback<std::optional<std::chrono::seconds>> callback) override {
@@ -99,14 +102,7 @@ class BoundClient final : public RawClient {
     boundary::flotilla_client_v1_checksum_of(client_, &view, &answer);
     return ChecksumIn(answer);
   }
-  std::string MetricsText() const override {
-    std::string text;
-    const boundary::Done copy = [](void* context, const boundary::Answer* answer) {
-      *static_cast<std::string*>(context) = Copy(answer->message);
-    };
-    boundary::flotilla_client_v1_metrics(client_, copy, &text);
-    return text;
-  }
+  std::string MetricsText() const override { return MetricsOf(client_); }
   void GroupGetAsync(std::vector<std::string> keys, CallOptions options,
                      Callback<std::vector<Value>> callback) override {
     GroupCall(keys).Start(client_, options.timeout,
@@ -124,6 +120,9 @@ class BoundClient final : public RawClient {
   static Value ValueIn(const boundary::Answer& answer) {
     if (answer.pair_count == 0) return std::nullopt;
     return Copy(answer.pairs->value);
+  }
+  static CasResult SwapIn(const boundary::Answer& answer) {
+    return {answer.swapped, ValueIn(answer)};
   }
   static Pairs PairsIn(const boundary::Answer& answer) {
     Pairs pairs;
@@ -206,7 +205,9 @@ inline boundary::Settings SettingsOf(const ClientOptions& options,
   return settings;
 }
 
-inline absl::StatusOr<boundary::Client*> OpenConnection(const ClientOptions& options) {
+// With a `hook`, which may be empty, it opens no keyspace.
+inline absl::StatusOr<boundary::Client*> OpenConnection(const ClientOptions& options,
+                                                        const boundary::Hook* hook = nullptr) {
   std::vector<boundary::Bytes> pd_addresses;
   for (const std::string& address : options.pd_addresses) {
     pd_addresses.push_back(View(address));
@@ -216,10 +217,9 @@ inline absl::StatusOr<boundary::Client*> OpenConnection(const ClientOptions& opt
                                       options.forwarding,
                                       View(options.zone)};
   absl::Status failure;
-  const boundary::Done fail = [](void* context, const boundary::Answer* answer) {
-    *static_cast<absl::Status*>(context) = StatusOf(*answer);
-  };
-  boundary::Client* const client = boundary::flotilla_client_v3_connect(&settings, fail, &failure);
+  boundary::Client* const client =
+      hook == nullptr ? boundary::flotilla_client_v3_connect(&settings, KeepStatus, &failure)
+                      : boundary::flotilla_client_v1_open(&settings, hook, KeepStatus, &failure);
   if (client == nullptr) return failure;
   return client;
 }

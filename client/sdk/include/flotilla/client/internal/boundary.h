@@ -69,6 +69,7 @@ enum Command : int32_t {
   kCompareAndSwap,
   kGetTtl,
   kChecksum,
+  kCompareAndDelete,
 };
 
 struct Request {
@@ -121,9 +122,29 @@ struct Answer {
   uint64_t bytes = 0;
 };
 
+// OperationInfo, field by field.
+struct OperationStart {
+  Bytes name;
+  Bytes keyspace;
+  Bytes key;
+  size_t key_count = 0;
+  uint64_t start_ts = 0;
+};
+
+// `end` gets what `begin` has returned, once.
+struct Hook {
+  void* context = nullptr;
+  void* (*begin)(void* context, const OperationStart* operation) = nullptr;
+  void (*end)(void* span, const Answer* answer) = nullptr;
+};
+
 struct Client;
 // What the operations on raw keys of a client share.
 struct RawCore;
+// The transactional part of a client.
+struct TxnEngine;
+// A transaction or a snapshot.
+struct TxnHandle;
 using Done = void (*)(void* context, const Answer* answer);
 
 extern "C" {
@@ -134,6 +155,9 @@ Client* flotilla_client_v3_connect(const SettingsV3* settings, Done done, void* 
 Client* flotilla_client_v2_connect(const SettingsV2* settings, Done done, void* context);
 // The same with one thread, for programs that were compiled with the headers of 0.1.0 to 0.3.0.
 Client* flotilla_client_v1_connect(const Settings* settings, Done done, void* context);
+// The same without a keyspace. The result serves only metrics and connection_boundary.h.
+Client* flotilla_client_v1_open(const SettingsV3* settings, const Hook* hook, Done done,
+                                void* context);
 // Ends all operations and waits until their `done` have returned.
 void flotilla_client_v1_close(Client* client);
 // Calls `done` exactly once, maybe before it returns. Thread-safe.
@@ -147,6 +171,9 @@ void flotilla_client_v1_checksum_of(Client* client, const Pair* pair, Answer* an
 void flotilla_client_v1_metrics(Client* client, Done done, void* context);
 // Lives as long as `client`.
 RawCore* flotilla_client_v1_core(Client* client);
+// Whether the caller is a thread of the client to which the first non-null argument belongs.
+bool flotilla_client_v1_is_own_thread(const RawCore* raw, const TxnHandle* handle,
+                                      const TxnEngine* engine);
 
 }  // extern "C"
 

@@ -10,11 +10,6 @@
 
 namespace flotilla::client::boundary {
 
-// The transactional part of a client.
-struct TxnEngine;
-// A transaction or a snapshot.
-struct TxnHandle;
-
 // TxnOptions and SnapshotOptions, field by field. Times are in milliseconds.
 struct TxnSettings {
   int32_t mode = 0;
@@ -72,6 +67,8 @@ enum class TxnCommand : int32_t {
   // These act on a transaction, and are answered before the call returns.
   kExpect,
   kExpectAbsent,
+  // It acts on a transaction. The answer `is_resolved` if the key was locked for it.
+  kTryGetForUpdate,
 };
 
 struct TxnRequest {

@@ -45,11 +45,22 @@ struct WatchCallbacks {
   void (*on_end)(void* context, const TxnAnswer* answer) = nullptr;
 };
 
+// What a ChangeStream points to.
+struct Stream;
+
 extern "C" {
 
 // Returns after `on_end`. All callbacks run on the caller's thread. Thread-safe.
 void flotilla_client_v1_watch(const WatchRequest* request, const WatchCallbacks* callbacks,
                               void* context);
+
+// Null after a failure, which `done` gets before the function returns.
+Stream* flotilla_client_v1_stream_open(const WatchRequest* request, Done done, void* context);
+// Calls `on_changes` if something is new, and then `on_end`.
+void flotilla_client_v1_stream_take(Stream* stream, const WatchCallbacks* callbacks, void* context);
+// Calls `ready` once, at the latest when it is replaced or the stream is closed.
+void flotilla_client_v1_stream_wait(Stream* stream, void (*ready)(void*), void* context);
+void flotilla_client_v1_stream_close(Stream* stream);
 
 }  // extern "C"
 

@@ -1,0 +1,98 @@
+// A lock with a lease and a fencing token, as for the election of a leader.
+//
+//   auto lock = LeaseLock::Acquire(*client, "leader", {.wait = std::chrono::minutes(1)});
+//   while (lock.ok() && lock->IsHeld()) DoSomeWork(lock->token());
+//
+// The client renews the lease until the lock is released. If the holder dies or is cut off, the
+// lock is free after at most `lease`.
+//
+// A process can pause just after IsHeld. So pass the token to what the lock protects, and let that
+// refuse one below the highest that it has seen. Each holder's token is greater than all earlier
+// ones, whatever the clocks do. IsHeld is true for one holder at a time if the stores' clocks agree
+// within a tenth of the lease.
+#ifndef FLOTILLA_CLIENT_LEASE_LOCK_H_
+#define FLOTILLA_CLIENT_LEASE_LOCK_H_
+
+#include <chrono>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "flotilla/client/internal/connection_boundary.h"
+#include "flotilla/client/raw_client.h"
+
+namespace flotilla::client {
+
+struct LockOptions {
+  // From 1 s to a day. The default outlasts the failure of a server.
+  std::chrono::seconds lease{10};
+  // For so long it tries again while the lock is held. Zero: it tries once. Waiters are not served
+  // in order.
+  std::chrono::milliseconds wait{0};
+};
+
+// A movable handle, which must be destroyed before its client. The const calls are thread-safe.
+class LeaseLock {
+ public:
+  // `key` is a raw key that nothing else writes. Aborted: another client holds the lock.
+  static absl::StatusOr<LeaseLock> Acquire(RawClient& client, const std::string& key,
+                                           const LockOptions& options = {}) {
+    return internal::WaitFor<absl::StatusOr<LeaseLock>>(
+        client.core(), [&](auto done) { AcquireAsync(client, key, options, std::move(done)); });
+  }
+  static void AcquireAsync(RawClient& client, const std::string& key, const LockOptions& options,
+                           RawClient::Callback<LeaseLock> callback);
+
+  // It is a timestamp of PD.
+  uint64_t token() const { return token_; }
+  // For so long the lock is held even if no renewal succeeds. Once it is zero, it stays so.
+  std::chrono::milliseconds TimeLeft() const {
+    return std::chrono::milliseconds(
+        lease_ == nullptr ? 0 : boundary::flotilla_client_v1_lease_left(lease_.get()));
+  }
+  bool IsHeld() const { return TimeLeft().count() > 0; }
+
+  // The destructor does this too. It blocks, except in a callback of the client.
+  // FailedPrecondition: the lease had ended. After another failure the lock is free when it ends.
+  absl::Status Release() {
+    if (lease_ == nullptr) return absl::FailedPreconditionError("the lock is released already");
+    return Unlock()(lease_.release());
+  }
+
+ private:
+  struct Unlock {
+    absl::Status operator()(boundary::LeaseHandle* lease) const {
+      absl::Status status;
+      boundary::flotilla_client_v1_unlock(lease, internal::KeepStatus, &status);
+      return status;
+    }
+  };
+  struct Drop {
+    void operator()(boundary::LeaseHandle* lease) const { Unlock()(lease).IgnoreError(); }
+  };
+
+  LeaseLock(boundary::LeaseHandle* lease, uint64_t token) : lease_(lease), token_(token) {}
+
+  std::unique_ptr<boundary::LeaseHandle, Drop> lease_;
+  uint64_t token_;
+};
+
+inline void LeaseLock::AcquireAsync(RawClient& client, const std::string& key,
+                                    const LockOptions& options,
+                                    RawClient::Callback<LeaseLock> callback) {
+  using Callback = RawClient::Callback<LeaseLock>;
+  const boundary::LockDone done = [](void* context, const boundary::Answer* answer,
+                                     boundary::LeaseHandle* lease, uint64_t token) {
+    const std::unique_ptr<Callback> kept(static_cast<Callback*>(context));
+    if (lease == nullptr) return std::move(*kept)(internal::StatusOf(*answer));
+    std::move (*kept)(LeaseLock(lease, token));
+  };
+  const boundary::Bytes name = internal::View(key);
+  boundary::flotilla_client_v1_lock(client.core(), &name, options.lease.count(),
+                                    options.wait.count(), done, new Callback(std::move(callback)));
+}
+
+}  // namespace flotilla::client
+
+#endif  // FLOTILLA_CLIENT_LEASE_LOCK_H_

@@ -1,0 +1,118 @@
+// Clients contend for one lock while servers and links fail.
+#include "client/sdk/lease.h"
+
+#include <gtest/gtest.h>
+
+#include "tests/sim/timed_client.h"
+
+namespace flotilla::sim {
+namespace {
+
+using client::Lease;
+using std::chrono::seconds;
+
+constexpr seconds kLease(10);
+
+struct Contender {
+  bool holds() const { return lease != nullptr && lease->Left() > env::Duration::zero(); }
+
+  ClientNode* node;
+  bool is_waiting = false;
+  std::shared_ptr<Lease> lease = nullptr;
+};
+
+// It checks at each step that there is one holder at most, and at each grant that tokens grow.
+class Contest {
+ public:
+  explicit Contest(uint64_t seed) : cluster_(PlanOf(seed)) {
+    CHECK_OK(base::SetLogLevel("error"));
+    CHECK_OK(cluster_.Start());
+    cluster_.world().RunFor(seconds(10));
+    for (const auto& node : cluster_.clients()) contenders_.push_back({node.get()});
+  }
+
+  void RunFor(env::Duration time) {
+    for (Contender& one : contenders_) Contend(one);
+    const auto has_two = [this] {
+      return std::ranges::count_if(contenders_, &Contender::holds) > 1;
+    };
+    EXPECT_FALSE(cluster_.world().RunUntil(has_two, time));
+  }
+  Contender* holder() {
+    const auto found = std::ranges::find_if(contenders_, &Contender::holds);
+    return found == contenders_.end() ? nullptr : &*found;
+  }
+  Cluster& cluster() { return cluster_; }
+  uint64_t token() const { return token_; }
+
+ private:
+  static Plan PlanOf(uint64_t seed) {
+    Plan plan = Plan::Draw(seed, Profile::kLasting);
+    plan.stores = plan.clients = 3;
+    return plan;
+  }
+  void Contend(Contender& one) {
+    if (one.holds() || std::exchange(one.is_waiting, true)) return;
+    Lease::Acquire(static_cast<client::Core*>(one.node->raw().core()),
+                   {"lock", kLease, seconds(60)},
+                   [this, &one](absl::StatusOr<std::shared_ptr<Lease>> lease) {
+                     one.is_waiting = false;
+                     if (!lease.ok()) return;
+                     EXPECT_GT((*lease)->token(), std::exchange(token_, (*lease)->token()));
+                     one.lease = *std::move(lease);
+                   });
+  }
+
+  // The cluster's end calls them back.
+  std::vector<Contender> contenders_;
+  uint64_t token_ = 0;
+  Cluster cluster_;
+};
+
+TEST(LeaseTest, TheHolderKeepsTheLockThroughAFrozenStoreAndLosesItWhenCutOff) {
+  Contest contest(1);
+  Cluster& cluster = contest.cluster();
+  contest.RunFor(seconds(3));
+  const Contender* const first = contest.holder();
+  ASSERT_NE(first, nullptr);
+  const uint64_t token = contest.token();
+  cluster.StoreOf(StoreId(cluster.Led().back()->self.store_id()))->scheduler().Pause();
+  contest.RunFor(3 * kLease);
+  EXPECT_EQ(contest.holder(), first);
+  EXPECT_EQ(contest.token(), token);
+  cluster.Isolate(first->node->host());
+  contest.RunFor(kLease + seconds(2));
+  EXPECT_NE(contest.holder(), nullptr);
+  EXPECT_GT(contest.token(), token);
+  EXPECT_TRUE(cluster.HealAll().ok());
+}
+
+TEST(LeaseTest, ThereIsOneHolderAtATimeWithEverGreaterTokens) {
+  for (uint64_t seed = 1; seed <= 12; ++seed) {
+    SCOPED_TRACE(seed);
+    Contest contest(seed);
+    Cluster& cluster = contest.cluster();
+    env::Random random(seed);
+    const auto any = [&random](const auto& nodes) {
+      return nodes[random.Uniform(nodes.size())]->host();
+    };
+    for (int step = 0; step < 25; ++step) {
+      Contender* const holder = contest.holder();
+      const uint64_t event = random.Uniform(7);
+      if (event == 0 && holder != nullptr) holder->lease->Release([](const absl::Status&) {});
+      if (event == 1 && holder != nullptr) cluster.Isolate(holder->node->host());
+      if (event == 2) cluster.Isolate(any(cluster.stores()));
+      // Requests arrive, but their answers do not.
+      if (event == 3) cluster.Cut(any(cluster.stores()), any(cluster.clients()));
+      if (event == 4) cluster.Isolate(any(cluster.pd()));
+      if (event >= 5) cluster.HealLinks();
+      contest.RunFor(std::chrono::milliseconds(random.Uniform(6000)));
+    }
+    ASSERT_TRUE(cluster.HealAll().ok());
+    for (int i = 0; i < 6; ++i) contest.RunFor(seconds(5));
+    EXPECT_NE(contest.holder(), nullptr);
+  }
+}
+
+}  // namespace
+}  // namespace flotilla::sim
