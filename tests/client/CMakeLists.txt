@@ -3,6 +3,7 @@ add_library(flotilla_client_fakes STATIC fake/fake_cluster.cc fake/fake_cluster_
 target_link_libraries(flotilla_client_fakes PUBLIC flotilla::client PRIVATE flotilla_warnings)
 flotilla_compile_quickly(flotilla_client_fakes)
 
+add_subdirectory(application)
 add_subdirectory(backup)
 add_subdirectory(cli)
 add_subdirectory(feed)
