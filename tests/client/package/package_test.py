@@ -97,6 +97,40 @@ class InstalledTest(unittest.TestCase):
     def test_a_program_of_the_first_release_works(self):
         self.assertIn("wrote 1000 keys at once", run(self.build / "old_example", CLUSTER.pd))
 
+    def test_the_job_queue_does_each_job_once_although_workers_are_killed(self):
+        CLUSTER.run("keyspace", "create", "queue")
+        command = self.example / "flotilla_job_queue", 1500, f"flotilla://{CLUSTER.pd}/queue"
+
+        def count(prefix):
+            keys = CLUSTER.cli("--keyspace", "queue", "--transactional", "query", "--prefix", prefix, "--count")
+            return keys["rows"][0][0]
+        doomed = [CLUSTER.spawn_program(*command, stdout=subprocess.DEVNULL) for _ in range(3)]
+        harness.await_that("some jobs are done", lambda: count(r"\x02done") > 0)
+        for worker in doomed:
+            worker.kill()
+        self.assertEqual(run(*command), "1500 jobs are done")
+        self.assertEqual((count(r"\x02done"), count(r"\x02job")), (1500, 0))
+
+    def guest(self, cluster, scene, *arguments, program="guest", fails=False):
+        return run(self.build / program, *arguments, fails=fails,
+                   env={**cluster.environment, "FLOTILLA_PD": cluster.pd, "SCENE": scene})
+
+    def test_it_is_a_good_guest_from_before_main_until_after_it(self):
+        with harness.Cluster(programs=BUILD / "bin", tls=True) as secured:
+            for cluster in CLUSTER, secured:
+                for scene in "before-main", "after-main", "fork", "signals":
+                    with self.subTest(scene=scene, tls=cluster is secured):
+                        self.guest(cluster, scene)
+            self.guest(secured, "after-openssl")
+            for number in range(1002):
+                self.guest(secured, ("exit", "exit-after-openssl", "leak")[number % 3], number % 25 * 250)
+
+    def test_an_applications_thread_sanitizer_sees_only_its_own_races(self):
+        program = "guest" if FLAGS else "sanitized_guest"
+        self.assertEqual(self.guest(CLUSTER, "callback", program=program), "")
+        if not FLAGS:
+            self.assertIn("data race", self.guest(CLUSTER, "race", program=program, fails=True))
+
     def test_a_plugin_works(self):
         plugin = next(self.build.glob("libplugin.so"))
         run(self.build / "host", plugin, CLUSTER.pd)
