@@ -10,6 +10,7 @@
 
 #include "client/cli/command.h"
 #include "client/cli/global_options.h"
+#include "client/cli/help.h"
 #include "common/base/bytes.h"
 
 namespace flotilla::cli {
@@ -84,6 +85,7 @@ void DeclareAll(CommandTree& tree) {
   DeclareRecoverCommand(tree);
   DeclareBenchCommand(tree);
   DeclareCompletionCommand(tree);
+  DeclareHelpCommand(tree);
 }
 
 // `session` is opened by the first line that names a command and kept for the next ones; the shell
@@ -92,24 +94,15 @@ ExitCode RunCheckedLine(const std::vector<std::string>& arguments,
                         const CliEnvironment& environment, const GlobalOptions& defaults,
                         std::unique_ptr<Session>& session);
 
-// The help of every command, each under its name.
-void PrintAllHelp(const CLI::App& app, const std::string& path, std::ostream& out) {
-  out << app.help(path) << '\n';
-  const std::string below = path.empty() ? app.get_name() : path + " " + app.get_name();
-  for (const CLI::App* command : app.get_subcommands([](const CLI::App*) { return true; })) {
-    PrintAllHelp(*command, below, out);
-  }
-}
-
 // The exit code for a parse error or a request for help.
 ExitCode OnParseError(const CLI::App& app, const CLI::ParseError& error, const Console& console) {
   if (error.get_exit_code() == static_cast<int>(CLI::ExitCodes::RequiredError)) {
     // CLI11's message about a missing command does not help if the command is misspelt.
     const std::vector<std::string> unknown = app.remaining(/*recurse=*/true);
     if (!unknown.empty()) {
-      console.err << "flotilla: there is no command '" << RemoveGuards(unknown.front())
-                  << "'; see flotilla --help\n";
-      return ExitCode::kUsage;
+      const CLI::App* parent = &app;
+      while (!parent->get_subcommands().empty()) parent = parent->get_subcommands().front();
+      return Print(console, Misuse(NoSuchCommand(*parent, RemoveGuards(unknown.front()))));
     }
   }
   std::ostringstream message;
@@ -127,6 +120,7 @@ ExitCode RunLine(const std::vector<std::string>& arguments, const CliEnvironment
   app.set_help_all_flag("--help-all", "Print the help of all commands");
   app.footer(kFooter);
   app.require_subcommand(1);
+  UseOwnHelp(app);
   CommandTree tree(app);
   DeclareAll(tree);
   TakeGuardedArguments(app);
@@ -138,7 +132,7 @@ ExitCode RunLine(const std::vector<std::string>& arguments, const CliEnvironment
   try {
     app.parse(reversed);
   } catch (const CLI::CallForAllHelp&) {
-    PrintAllHelp(app, "", console.out);
+    console.out << AllHelp(app);
     return ExitCode::kOk;
   } catch (const CLI::ParseError& error) {
     return OnParseError(app, error, console);

@@ -16,8 +16,6 @@ namespace {
 constexpr env::Duration kFirstPause = std::chrono::milliseconds(50);
 constexpr env::Duration kLongestPause = std::chrono::milliseconds(500);
 constexpr double kMaxSeconds = 30 * 24 * 3600;
-// Stores send a heartbeat to PD at least every 10 s.
-constexpr env::Duration kAcquaintance = std::chrono::seconds(30);
 
 }  // namespace
 
@@ -123,12 +121,6 @@ absl::Status Patience::Await(const CommandContext& context, std::string_view unf
     }
     pause = std::min(pause * 2, kLongestPause);
   }
-}
-
-bool NewLeaderExcuse::Covers(const absl::Status& refusal, env::Instant now) {
-  if (!absl::IsUnknown(refusal) && !absl::IsAlreadyExists(refusal)) return false;
-  if (!since_.has_value()) since_ = now;
-  return now - *since_ < kAcquaintance;
 }
 
 }  // namespace flotilla::cli

@@ -150,17 +150,6 @@ class Patience {
   bool no_wait_ = false;
 };
 
-// A new PD leader refuses operators until it has received heartbeats of the regions and stores.
-// Such refusals are retried for a while.
-class NewLeaderExcuse {
- public:
-  // Whether a retry may still succeed. `refusal`: PD's latest response.
-  bool Covers(const absl::Status& refusal, env::Instant now);
-
- private:
-  std::optional<env::Instant> since_;
-};
-
 // How an option or an argument that names a file is to be declared: ->type_name(kFileType).
 inline constexpr char kFileType[] = "FILE";
 
@@ -182,6 +171,7 @@ void DeclareFeedCommands(CommandTree& tree);
 void DeclareLockCommands(CommandTree& tree);
 void DeclareRegionCommands(CommandTree& tree);
 void DeclareRepairCommands(CommandTree& tree, CLI::App& region);
+void DeclareSplitCommand(CommandTree& tree, CLI::App& region);
 void DeclareRegionSteering(CommandTree& tree, CLI::App& region);
 void DeclareStoreCommands(CommandTree& tree);
 void DeclareOperatorCommands(CommandTree& tree);

@@ -4,10 +4,11 @@
 
 #include <CLI/App.hpp>
 #include <algorithm>
+#include <map>
 #include <string_view>
 
-#include "absl/strings/str_split.h"
 #include "client/cli/option_values.h"
+#include "flotilla/client/uri.h"
 
 namespace flotilla::cli {
 namespace {
@@ -95,6 +96,7 @@ constexpr CommandScope kCommandScopes[] = {
     {"gc status", kCluster | kTxnKeys | kBytes},
     {"grant", kCluster | kKeyspace | kBytes},
     {"group", kCluster},
+    {"help", kAddress},
     {"issuer", kCluster},
     {"keyspace", kCluster},
     {"keyspace audit", kCluster, kNamedKeyspace},
@@ -124,14 +126,15 @@ constexpr CommandScope kCommandScopes[] = {
     {"region list", kKeys},
     {"region repair", kCluster},
     {"region show", kKeys},
-    {"region split", kKeys},
+    {"region split", kKeys | kProgress},
     {"restore", kCluster | kKeyspace | kBytes | kProgress},
     {"revoke", kCluster | kKeyspace | kBytes},
-    {"ring", kCluster, kNamedKeyspace},
+    {"ring", kCluster | kKeyspace},
     {"scheduler", kCluster},
     {"sql", kCluster | kKeyspace},
     {"status", kCluster},
     {"store", kCluster},
+    {"store drain", kCluster | kProgress},
     {"store remove", kCluster | kProgress},
     {"token", kCluster},
     {"txn", kKeys},
@@ -203,25 +206,19 @@ void GlobalOptions::Declare(CLI::App& root) {
 }
 
 client::ClientOptions GlobalOptions::ToClientOptions(const CliEnvironment& environment) const {
-  const auto given = [&environment](const std::string& flag, const char* variable) {
-    return flag.empty() ? environment.get_variable(variable).value_or("") : flag;
-  };
-  client::ClientOptions options;
-  options.tls = {given(ca, "FLOTILLA_CA"), given(cert, "FLOTILLA_CERT"),
-                 given(key, "FLOTILLA_KEY")};
-  // An option goes before the environment, and there a token before a certificate.
-  if (cert.empty() && key.empty()) {
-    options.token_file = given(token_file, "FLOTILLA_TOKEN_FILE");
-    if (token_file.empty()) options.token = given("", "FLOTILLA_TOKEN");
-    if (!options.token.empty() || !options.token_file.empty())
-      options.tls = {options.tls.ca, "", ""};
-  }
-  const std::string addresses = given(pd, "FLOTILLA_PD");
-  if (!addresses.empty()) {
-    options.pd_addresses = absl::StrSplit(addresses, ',', absl::SkipEmpty());
-  }
+  const std::map<std::string_view, std::string> flags = {
+      {"FLOTILLA_PD", pd},   {"FLOTILLA_CA", ca},     {"FLOTILLA_CERT", cert},
+      {"FLOTILLA_KEY", key}, {"FLOTILLA_ZONE", zone}, {"FLOTILLA_TOKEN_FILE", token_file}};
+  const bool names_credential = !cert.empty() || !key.empty() || !token_file.empty();
+  // An option goes before the environment.
+  client::ClientOptions options = client::OptionsFromEnvironment([&](const char* variable) {
+    const auto flag = flags.find(variable);
+    if (flag != flags.end() && !flag->second.empty()) return flag->second;
+    const bool is_replaced =
+        names_credential && std::string_view(variable).starts_with("FLOTILLA_TOKEN");
+    return is_replaced ? "" : environment.get_variable(variable).value_or("");
+  });
   options.forwarding = !no_forwarding;
-  options.zone = given(zone, "FLOTILLA_ZONE");
   options.keyspace = keyspace;
   options.api_version = api_version == 1 ? client::ApiVersion::kV1 : client::ApiVersion::kV2;
   options.transport = unary ? client::Transport::kUnary : client::Transport::kBatch;

@@ -21,7 +21,9 @@ HELP_OPTIONS = re.compile(r"^  (-h,--help|--help-all) .*\n", re.MULTILINE)
 
 
 def help_of(program: str, *words: str) -> str:
-    command = [str(harness.PROGRAMS / program), *words, "--help"]
+    # The help of `flotilla` alone is only an overview.
+    is_root = program == "flotilla" and not words
+    command = [str(harness.PROGRAMS / program), *(["help", "options"] if is_root else [*words, "--help"])]
     return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True, env={}).stdout
 
 

@@ -27,10 +27,8 @@ namespace flotilla::cli {
 namespace {
 
 // Keys and values in a keyspace's config.
-constexpr char kPartitioning[] = "partitioning";
 constexpr char kRange[] = "range";
 constexpr char kHash[] = "hash";
-constexpr char kArcs[] = "arcs";
 constexpr char kReplicas[] = "replicas";
 
 // Transactional keys are counted by a scan, which must not delay the confirmation for long.
@@ -124,23 +122,13 @@ class KeyspaceCreateCommand final : public ResultCommand {
       return Misuse(
           fmt::format("--group-separator takes 1 to {} ASCII characters", kMaxGroupSeparatorBytes));
     }
-    ASSIGN_OR_RETURN(const keyspacepb::KeyspaceMeta keyspace,
-                     admin->CreateKeyspace(name_, Config(separator)));
+    const uint32_t arcs = partitioning_ == kHash ? arcs_.value_or(client::kDefaultArcs) : 0;
+    ASSIGN_OR_RETURN(const auto config,
+                     client::ConfigOf({arcs, replicas_.value_or(0), separator, has_history_}));
+    ASSIGN_OR_RETURN(const keyspacepb::KeyspaceMeta keyspace, admin->CreateKeyspace(name_, config));
     return Result{KeyspaceToJson(keyspace),
                   fmt::format("created keyspace {} with id {}, partitioned by {}\n",
                               keyspace.name(), keyspace.id(), PartitioningText(keyspace))};
-  }
-
-  std::map<std::string, std::string> Config(const std::string& separator) const {
-    std::map<std::string, std::string> config;
-    if (partitioning_ == kHash) {
-      config[kPartitioning] = separator.empty() ? kHash : kHashByGroup;
-      config[kArcs] = std::to_string(arcs_.value_or(client::kDefaultArcs));
-    }
-    if (!separator.empty()) config[kGroupSeparatorEntry] = separator;
-    if (has_history_) config[kHistoryEntry] = "true";
-    if (replicas_) config[kReplicas] = std::to_string(*replicas_);
-    return config;
   }
 
   std::string name_;

@@ -91,7 +91,7 @@ class OperatorHistoryCommand final : public ResultCommand {
     if (has_more) found.mutable_ended()->RemoveLast();
     toolkit::Table table({">ID", ">REGION", "WHAT", ">ENDED", ">TOOK", "OUTCOME"});
     for (const Operator& op : found.ended()) {
-      std::string outcome(toolkit::StatusText(op.status()));
+      std::string outcome(client::StatusText(op.status()));
       if (!op.end_reason().empty()) outcome += ": " + op.end_reason();
       table.AddRow({std::to_string(op.id()), std::to_string(op.region_id()), op.desc(),
                     AgeText(op.ended_at_ms(), PdNow(context, found)) + " ago",
@@ -133,7 +133,7 @@ class OperatorShowCommand final : public ResultCommand {
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     ASSIGN_OR_RETURN(const Operator op, FindOperator(context, id_));
     std::string text = fmt::format("operator {}: {} of region {}, {}{}\n", op.id(), op.desc(),
-                                   op.region_id(), toolkit::StatusText(op.status()),
+                                   op.region_id(), client::StatusText(op.status()),
                                    op.end_reason().empty() ? "" : ": " + op.end_reason());
     if (!op.reason().empty()) text += fmt::format("because {}\n", op.reason());
     for (int i = 0; i < op.steps_size(); ++i) {
@@ -162,7 +162,7 @@ class OperatorCancelCommand final : public ResultCommand {
       ASSIGN_OR_RETURN(const Operator op, FindOperator(context, id_));
       if (op.status() != pdpb::RUNNING) {
         return absl::FailedPreconditionError(
-            fmt::format("operator {} has ended: {}", id_, toolkit::StatusText(op.status())));
+            fmt::format("operator {} has ended: {}", id_, client::StatusText(op.status())));
       }
       region = op.region_id();
     }

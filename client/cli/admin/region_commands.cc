@@ -3,12 +3,13 @@
 
 #include <CLI/App.hpp>
 #include <algorithm>
-#include <map>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "client/cli/admin/region_text.h"
+#include "client/cli/admin/store_argument.h"
 #include "client/cli/command.h"
 #include "client/cli/option_values.h"
 #include "client/sdk/optional_call.h"
@@ -18,8 +19,6 @@ namespace flotilla::cli {
 namespace {
 
 constexpr size_t kRegionsPerPage = 1000;
-// A new region reports to PD once it has elected a leader.
-constexpr double kSplitReportSeconds = 5;
 
 // Users see the regions of their keys, but only roles see sizes and the results of checks.
 template <typename Facts>
@@ -33,10 +32,37 @@ absl::StatusOr<toolkit::RegionChecks> LoadChecksIfAllowed(client::Admin& admin) 
   return toolkit::LoadChecks(admin);
 }
 
+// `state` is a value of --state.
+bool IsInState(const pdpb::Region& region, const RegionFacts& facts, const std::string& state) {
+  const auto figures = facts.figures.find(region.region().id());
+  const auto check = facts.checks.find(region.region().id());
+  const std::pair<std::string_view, bool> troubles[] = {
+      {"no-leader", region.leader().id() == 0},
+      {"down", !region.down_peers().empty()},
+      {"pending", !region.pending_peers().empty()},
+      {"misplaced", figures != facts.figures.end() && !figures->second.violations().empty()},
+      {"differs", check != facts.checks.end() && !check->second.differing().empty()}};
+  const bool is_one = state != "healthy" && state != "unhealthy";
+  const bool has_trouble = std::ranges::any_of(
+      troubles, [&](const auto& one) { return one.second && (!is_one || one.first == state); });
+  return has_trouble != (state == "healthy");
+}
+
 class ListCommand final : public Command {
  public:
   void Declare(CLI::App& app) override {
-    app.add_flag("--all", all_, "Include the regions of all keyspaces");
+    range_.Declare(app);
+    app.add_flag("--all", all_, "Include the regions of all keyspaces")
+        ->excludes("--start", "--end", "--prefix");
+    AddStoreOption(app, "--store", store_name_, "Only regions with a replica on this store");
+    app.add_option("--state", state_,
+                   "Only regions without a known leader; with a replica that is down, catching up, "
+                   "against the placement rules or different from the others; with any of these; "
+                   "or with none")
+        ->check(CLI::IsMember(
+            {"no-leader", "down", "pending", "misplaced", "differs", "unhealthy", "healthy"}));
+    AddExamples(app,
+                {"region list --prefix orders/", "region list --all --store 4 --state unhealthy"});
     app.add_option("--limit", limit_, "Maximum number of regions; 0: all")->capture_default_str();
   }
   ExitCode Run(CommandContext& context) override {
@@ -67,19 +93,28 @@ class ListCommand final : public Command {
     ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
     ASSIGN_OR_RETURN(client::RegionAdmin* const regions, context.regions());
     const client::KeyCodec& codec = regions->codec();
-    KeyRange rest = all_ ? KeyRange() : codec.ToRegionRange(codec.WholeRange());
+    ASSIGN_OR_RETURN(KeyRange rest, SelectedRange(codec, console));
+    if (!store_name_.empty()) {
+      ASSIGN_OR_RETURN(store_, FindStoreId(*admin, store_name_));
+      RETURN_IF_ERROR(admin->StoreById(StoreId(store_)).status());
+    }
     RegionFacts facts;
     ASSIGN_OR_RETURN(facts.checks, UnlessRefused(LoadChecksIfAllowed(*admin)));
     toolkit::Table table = MakeRegionTable();
+    const bool selects = store_ != 0 || !state_.empty();
     size_t count = 0;
-    bool has_more = true;
-    while (has_more) {
-      const size_t max = limit_ == 0 ? kRegionsPerPage : std::min(kRegionsPerPage, limit_ - count);
+    for (bool is_first = true, has_more = true; has_more; is_first = false) {
+      const size_t max =
+          limit_ == 0 || selects ? kRegionsPerPage : std::min(kRegionsPerPage, limit_ - count);
       ASSIGN_OR_RETURN(const std::vector<pdpb::Region> page, admin->Regions(rest, max));
       const std::string end = page.empty() ? "" : page.back().region().end_key();
       ASSIGN_OR_RETURN(facts.figures,
                        UnlessRefused(toolkit::LoadFigures(*admin, {rest.start, end})));
       for (const pdpb::Region& region : page) {
+        if (!IsSelected(region, facts)) continue;
+        is_cut_ = limit_ != 0 && count == limit_;
+        if (is_cut_) break;
+        ++count;
         if (console.json) {
           list.Append(RegionToJson(codec, region, console, facts));
         } else {
@@ -88,18 +123,36 @@ class ListCommand final : public Command {
       }
       if (!console.json) console.out << table.Take();
       RETURN_IF_ERROR(console.CheckOutput());
-      if (count == 0 && !page.empty()) has_others_ = !page.front().region().start_key().empty();
-      count += page.size();
+      if (is_first && !page.empty()) has_others_ = !page.front().region().start_key().empty();
       rest.start = end;
       const bool is_at_end = end.empty() || rest.IsEmpty();
       if (is_at_end && !end.empty()) has_others_ = true;
-      is_cut_ = limit_ != 0 && count == limit_ && !is_at_end;
-      has_more = page.size() == max && count != limit_ && !is_at_end;
+      if (!selects) is_cut_ = limit_ != 0 && count == limit_ && !is_at_end;
+      has_more = page.size() == max && !is_cut_ && !is_at_end;
     }
-    if (all_ || !codec.is_v2()) has_others_ = false;
+    if (all_ || !codec.is_v2() || range_.is_given()) has_others_ = false;
     return absl::OkStatus();
   }
 
+  absl::StatusOr<KeyRange> SelectedRange(const client::KeyCodec& codec,
+                                         const Console& console) const {
+    if (all_) return KeyRange();
+    ASSIGN_OR_RETURN(const client::Range range, range_.Read(console.form));
+    const KeyRange keys{range.start, range.end};
+    if (keys.IsEmpty()) return absl::InvalidArgumentError("--start must be below --end");
+    // On a ring every arc has keys of the range.
+    return codec.ToRegionRange(codec.is_hashed() ? codec.WholeRange() : codec.ToRequestRange(keys));
+  }
+
+  bool IsSelected(const pdpb::Region& region, const RegionFacts& facts) const {
+    return (store_ == 0 || toolkit::PeerOn(region, store_) != nullptr) &&
+           (state_.empty() || IsInState(region, facts, state_));
+  }
+
+  RangeArguments range_;
+  std::string store_name_;
+  uint64_t store_ = 0;
+  std::string state_;
   bool all_ = false;
   size_t limit_ = 0;
   // What List left out: regions beyond the limit, and regions outside of the keyspace.
@@ -145,57 +198,6 @@ class KeyCommand final : public ResultCommand {
   std::string key_;
 };
 
-class SplitCommand final : public ResultCommand {
-  void Declare(CLI::App& app) override {
-    app.add_option("keys,--key", keys_,
-                   "Keys at which to split; each becomes the start of a region")
-        ->required();
-  }
-
-  absl::StatusOr<Result> Execute(CommandContext& context) override {
-    std::vector<std::string> keys;
-    for (const std::string& text : keys_) {
-      ASSIGN_OR_RETURN(keys.emplace_back(), toolkit::FromText(text, context.console.form));
-      if (keys.back().empty()) return absl::InvalidArgumentError("a split key is empty");
-    }
-    ASSIGN_OR_RETURN(client::RegionAdmin* const regions, context.regions());
-    ASSIGN_OR_RETURN(const std::vector<metapb::Region> parts, regions->Split(keys));
-    // So that the next command finds the parts. The split has succeeded even if this wait fails.
-    if (!parts.empty()) AwaitReports(context, parts).IgnoreError();
-    Json list = Json::array();
-    toolkit::Table table = MakeRegionTable();
-    for (const metapb::Region& part : parts) {
-      pdpb::Region region;
-      *region.mutable_region() = part;
-      list.push_back(RegionToJson(regions->codec(), region, context.console));
-      AddRegionRow(table, regions->codec(), region, context.console);
-    }
-    return Result{
-        {{"regions", std::move(list)}},
-        parts.empty() ? "nothing to split: a region starts at each of these keys\n" : table.Take()};
-  }
-
-  // `parts`: in key order.
-  static absl::Status AwaitReports(CommandContext& context, std::vector<metapb::Region> parts) {
-    ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
-    const auto look = [&]() -> absl::StatusOr<bool> {
-      ASSIGN_OR_RETURN(const std::vector<pdpb::Region> known,
-                       admin->Regions({parts.front().start_key(), parts.back().end_key()}));
-      std::map<uint64_t, uint64_t> versions;
-      for (const pdpb::Region& one : known) {
-        versions[one.region().id()] = one.region().region_epoch().version();
-      }
-      std::erase_if(parts, [&](const metapb::Region& part) {
-        return versions[part.id()] >= part.region_epoch().version();
-      });
-      return parts.empty();
-    };
-    return Patience(kSplitReportSeconds).Await(context, "PD does not know the parts", look);
-  }
-
-  std::vector<std::string> keys_;
-};
-
 }  // namespace
 
 void DeclareRegionCommands(CommandTree& tree) {
@@ -204,7 +206,7 @@ void DeclareRegionCommands(CommandTree& tree) {
   tree.Add<ListCommand>(region, "list", "List the regions of the keyspace");
   tree.Add<ShowCommand>(region, "show", "Show a region by its id");
   tree.Add<KeyCommand>(region, "key", "Show the region that holds a key");
-  tree.Add<SplitCommand>(region, "split", "Split regions at keys");
+  DeclareSplitCommand(tree, region);
   DeclareRegionSteering(tree, region);
   DeclareRepairCommands(tree, region);
 }

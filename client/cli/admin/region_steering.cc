@@ -3,34 +3,28 @@
 
 #include <CLI/App.hpp>
 #include <chrono>
-#include <functional>
-#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "absl/algorithm/container.h"
 #include "client/cli/admin/region_text.h"
+#include "client/cli/admin/store_argument.h"
 #include "client/cli/command.h"
 #include "client/cli/option_values.h"
+#include "client/sdk/region_change.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::cli {
 namespace {
 
-using steering::v1::GetOperatorsResponse;
+using client::RegionChange;
 using steering::v1::Operator;
 using steering::v1::StartOperatorRequest;
 
 // A leader reports within a second that its followers have caught up, and after 5 s those that are
 // down.
 constexpr double kCatchUpSeconds = 6;
-
-bool HasSettled(const pdpb::Region& region) {
-  return absl::c_all_of(region.region().peers(), [](const metapb::Peer& peer) {
-    return peer.role() == metapb::Voter || peer.role() == metapb::Learner;
-  });
-}
 
 Json MembersToJson(const pdpb::Region& region) {
   Json stores = Json::array();
@@ -57,120 +51,14 @@ absl::StatusOr<std::string> FindSurplus(const pdpb::Region& region, client::Admi
       voters == wanted + 1 ? "one" : std::to_string(voters - wanted));
 }
 
-// One change of a region: asked of PD, and followed until the region is as it was wanted.
-//
-// When its leader changes, PD drops its operators and restarts their ids. A new term indicates
-// this; the region itself then shows whether the change was made, and if it was not, the change is
-// requested again.
-class RegionChange {
- public:
-  // Whether a region is as it was wanted; null: there is no such region any more.
-  using IsGranted = std::function<bool(const pdpb::Region* now)>;
-
-  // `request`: its region_id and what. `context` and `admin` must outlive it.
-  RegionChange(CommandContext* context, client::Admin* admin, StartOperatorRequest request,
-               IsGranted is_granted)
-      : context_(context),
-        admin_(admin),
-        request_(std::move(request)),
-        is_granted_(std::move(is_granted)),
-        begun_(context->clock.Now()) {}
-
-  // Asks PD to begin.
-  absl::Status Begin() {
-    // The term first: if the leader changes afterwards, the operator's id is detected as stale.
-    ASSIGN_OR_RETURN(const GetOperatorsResponse before, AskForOperator());
-    leadership_term_ = before.leadership_term();
-    ASSIGN_OR_RETURN(operator_, admin_->steering().Start(request_));
-    return absl::OkStatus();
+// For how long balance leaves a changed region alone; empty: it does not.
+absl::StatusOr<std::string> FindHold(client::Admin& admin) {
+  ASSIGN_OR_RETURN(const auto options, admin.steering().Options());
+  for (const steering::v1::Option& option : options) {
+    if (option.name() == "schedule.manual-hold" && option.value() != "0s") return option.value();
   }
-  // No steps: the region is already in the requested state.
-  const Operator& op() const { return operator_; }
-
-  // After Begin: until the change is made. Unknown, with PD's reason: it gave up.
-  absl::Status Await(const Patience& patience) {
-    if (operator_.steps().empty()) return absl::OkStatus();
-    StatusLine line(context_->console);
-    return patience.Await(*context_, fmt::format("region {} is not changed", request_.region_id()),
-                          [&] { return Look(line); });
-  }
-
-  // After Await: the region once it was changed, before anything else changes it again. nullopt:
-  // there was nothing to do, or this PD is older than the answer.
-  const std::optional<pdpb::Region>& result() const { return result_; }
-
- private:
-  absl::StatusOr<GetOperatorsResponse> AskForOperator() const {
-    steering::v1::GetOperatorsRequest request;
-    request.set_region_id(request_.region_id());
-    request.set_operator_id(operator_.id());
-    request.set_history(1);
-    return admin_->steering().Operators(std::move(request));
-  }
-
-  absl::StatusOr<bool> Look(StatusLine& line) {
-    ASSIGN_OR_RETURN(const GetOperatorsResponse known, AskForOperator());
-    if (known.leadership_term() != leadership_term_) {
-      ASSIGN_OR_RETURN(const bool is_done, LookAtRegion());
-      leadership_term_ = known.leadership_term();
-      return is_done;
-    }
-    for (const Operator& op : known.running()) {
-      if (op.id() != operator_.id()) continue;
-      const auto waited =
-          std::chrono::duration_cast<std::chrono::seconds>(context_->clock.Now() - begun_);
-      line.Show(fmt::format("region {}: {} ({})", op.region_id(), toolkit::ProgressText(op),
-                            toolkit::HumanSeconds(waited.count())));
-      return false;
-    }
-    for (const Operator& op : known.ended()) {
-      if (op.id() != operator_.id()) continue;
-      if (op.status() == pdpb::SUCCESS) {
-        if (op.has_result()) result_ = op.result();
-        return true;
-      }
-      return absl::UnknownError(fmt::format("region {}: {} after {} of {}{}", op.region_id(),
-                                            toolkit::StatusText(op.status()), op.steps_done(),
-                                            toolkit::Counted(op.steps_size(), "step"),
-                                            op.end_reason().empty() ? "" : ": " + op.end_reason()));
-    }
-    return LookAtRegion();
-  }
-
-  // For when PD does not know the operator any more.
-  absl::StatusOr<bool> LookAtRegion() {
-    // Another one may have its number by now.
-    operator_.clear_id();
-    const absl::StatusOr<pdpb::Region> region = admin_->RegionById(RegionId(request_.region_id()));
-    if (!region.ok() && !absl::IsNotFound(region.status())) return region.status();
-    if (is_granted_(region.ok() ? &*region : nullptr)) {
-      if (region.ok()) result_ = *region;
-      return true;
-    }
-    if (!region.ok()) return region.status();
-    absl::StatusOr<Operator> again = admin_->steering().Start(request_);
-    if (absl::IsAlreadyExists(again.status())) {
-      // Another operator comes first, maybe one that repairs the region; or a replica is in the
-      // way.
-      ASSIGN_OR_RETURN(const GetOperatorsResponse others, AskForOperator());
-      if (!others.running().empty()) return false;
-    }
-    if (excuse_.Covers(again.status(), context_->clock.Now())) return false;
-    RETURN_IF_ERROR(again.status());
-    operator_ = *std::move(again);
-    return operator_.steps().empty();
-  }
-
-  CommandContext* const context_;
-  client::Admin* const admin_;
-  const StartOperatorRequest request_;
-  const IsGranted is_granted_;
-  Operator operator_;
-  std::optional<pdpb::Region> result_;
-  uint64_t leadership_term_ = 0;
-  env::Instant begun_;
-  NewLeaderExcuse excuse_;
-};
+  return "";
+}
 
 // A command that changes the region whose id is its first argument. The rest is its own.
 class SteerCommand : public ResultCommand {
@@ -182,15 +70,11 @@ class SteerCommand : public ResultCommand {
   }
 
  protected:
-  struct Goal {
-    // What is done, as a sentence says it: "store 4 leads region 7".
-    std::string outcome;
-    RegionChange::IsGranted is_granted;
-  };
-
   virtual void DeclareRest(CLI::App& app) = 0;
-  // Fills in what is asked for. `before` outlives the goal.
-  virtual Goal Ask(StartOperatorRequest& request, const pdpb::Region& before) const = 0;
+  // Fills in what is asked for. Returns what is then done, as a sentence says it: "store 4 leads
+  // region 7".
+  virtual absl::StatusOr<std::string> Ask(client::Admin& admin,
+                                          StartOperatorRequest& request) const = 0;
   // Asks the user, or waits for the region, where that is due.
   virtual absl::Status MayBegin(const CommandContext&, client::Admin&, const pdpb::Region&) const {
     return absl::OkStatus();
@@ -204,18 +88,37 @@ class SteerCommand : public ResultCommand {
     ASSIGN_OR_RETURN(const pdpb::Region before, admin->RegionById(RegionId(id_)));
     StartOperatorRequest request;
     request.set_region_id(id_);
-    const Goal goal = Ask(request, before);
+    ASSIGN_OR_RETURN(const std::string outcome, Ask(*admin, request));
     RETURN_IF_ERROR(MayBegin(context, *admin, before));
-    RegionChange change(&context, admin, std::move(request), goal.is_granted);
+    RegionChange change(&context.clock, admin, request, before);
     RETURN_IF_ERROR(change.Begin());
     if (patience_.is_none()) return DescribeBegun(change.op());
     const env::Instant start = context.clock.Now();
-    RETURN_IF_ERROR(change.Await(patience_));
-    const auto seconds =
-        std::chrono::duration_cast<std::chrono::seconds>(context.clock.Now() - start).count();
+    const auto seconds = [&] { return env::Millis(context.clock.Now() - start) / 1000; };
+    const bool has_steps = !change.op().steps().empty();
+    {
+      StatusLine line(context.console);
+      RETURN_IF_ERROR(patience_.Await(context, fmt::format("region {} is not changed", id_), [&] {
+        absl::StatusOr<bool> is_done = change.Look();
+        if (!is_done.value_or(true)) {
+          line.Show(fmt::format("region {}: {} ({})", id_, toolkit::ProgressText(change.op()),
+                                toolkit::HumanSeconds(seconds())));
+        }
+        return is_done;
+      }));
+    }
+    const int64_t took = has_steps ? seconds() : -1;
     ASSIGN_OR_RETURN(const pdpb::Region after, ResultOf(change, before, *admin));
     ASSIGN_OR_RETURN(const std::string note, FindSurplus(after, *admin));
-    return Describe(goal.outcome, before, after, note, change.op().steps().empty() ? -1 : seconds);
+    Result result = Describe(outcome, before, after, note, took);
+    if (request.has_merge()) return result;
+    // The change is made even if this call fails.
+    if (const std::string hold = FindHold(*admin).value_or(""); !hold.empty()) {
+      result.json["held_for"] = hold;
+      result.text +=
+          fmt::format("balance leaves the region alone for {}; a placement rule lasts\n", hold);
+    }
+    return result;
   }
 
   static Result DescribeBegun(const Operator& op) {
@@ -267,52 +170,48 @@ class SteerCommand : public ResultCommand {
 
 class TransferLeaderCommand final : public SteerCommand {
   void DeclareRest(CLI::App& app) override {
-    app.add_option("store,--to", store_, "Store of the new leader")->required();
+    AddStoreOption(app, "store,--to", store_, "Store of the new leader")->required();
     AddExamples(app, {"region transfer-leader 7 4"});
   }
-  Goal Ask(StartOperatorRequest& request, const pdpb::Region&) const override {
-    request.mutable_transfer_leader()->set_to_store(store_);
-    const auto is_granted = [this](const pdpb::Region* now) {
-      return now != nullptr && now->leader().store_id() == store_;
-    };
-    return {fmt::format("store {} leads region {}", store_, id()), is_granted};
+  absl::StatusOr<std::string> Ask(client::Admin& admin,
+                                  StartOperatorRequest& request) const override {
+    ASSIGN_OR_RETURN(const uint64_t store, FindStoreId(admin, store_));
+    request.mutable_transfer_leader()->set_to_store(store);
+    return fmt::format("store {} leads region {}", store, id());
   }
 
-  uint64_t store_ = 0;
+  std::string store_;
 };
 
 class AddPeerCommand final : public SteerCommand {
   void DeclareRest(CLI::App& app) override {
-    app.add_option("store,--store", store_, "Store for the new replica")->required();
+    AddStoreOption(app, "store,--store", store_, "Store for the new replica")->required();
     app.add_flag("--learner", learner_, "Add a learner, a replica without a vote");
     AddExamples(app, {"region add-peer 7 4", "region add-peer 7 4 --learner"});
   }
-  Goal Ask(StartOperatorRequest& request, const pdpb::Region&) const override {
-    request.mutable_add_peer()->set_store(store_);
+  absl::StatusOr<std::string> Ask(client::Admin& admin,
+                                  StartOperatorRequest& request) const override {
+    ASSIGN_OR_RETURN(const uint64_t store, FindStoreId(admin, store_));
+    request.mutable_add_peer()->set_store(store);
     request.mutable_add_peer()->set_learner(learner_);
-    const auto is_granted = [this](const pdpb::Region* now) {
-      const metapb::Peer* const peer = now == nullptr ? nullptr : toolkit::PeerOn(*now, store_);
-      return peer != nullptr && peer->role() == (learner_ ? metapb::Learner : metapb::Voter);
-    };
-    return {fmt::format("store {} has a replica of region {}", store_, id()), is_granted};
+    return fmt::format("store {} has a replica of region {}", store, id());
   }
 
-  uint64_t store_ = 0;
+  std::string store_;
   bool learner_ = false;
 };
 
 class RemovePeerCommand final : public SteerCommand {
   void DeclareRest(CLI::App& app) override {
-    app.add_option("store,--store", store_, "Store of the replica to remove")->required();
+    AddStoreOption(app, "store,--store", store_, "Store of the replica to remove")->required();
     app.add_flag("--yes", yes_, "Do not ask");
     AddExamples(app, {"region remove-peer 7 4 --yes"});
   }
-  Goal Ask(StartOperatorRequest& request, const pdpb::Region&) const override {
-    request.mutable_remove_peer()->set_store(store_);
-    const auto is_granted = [this](const pdpb::Region* now) {
-      return now != nullptr && toolkit::PeerOn(*now, store_) == nullptr && HasSettled(*now);
-    };
-    return {fmt::format("store {} has no replica of region {}", store_, id()), is_granted};
+  absl::StatusOr<std::string> Ask(client::Admin& admin,
+                                  StartOperatorRequest& request) const override {
+    ASSIGN_OR_RETURN(const uint64_t store, FindStoreId(admin, store_));
+    request.mutable_remove_peer()->set_store(store);
+    return fmt::format("store {} has no replica of region {}", store, id());
   }
   absl::Status MayBegin(const CommandContext& context, client::Admin&,
                         const pdpb::Region& before) const override {
@@ -322,29 +221,27 @@ class RemovePeerCommand final : public SteerCommand {
                                id(), PeersText(before)));
   }
 
-  uint64_t store_ = 0;
+  std::string store_;
   bool yes_ = false;
 };
 
 class MoveCommand final : public SteerCommand {
   void DeclareRest(CLI::App& app) override {
-    app.add_option("from,--from", from_, "Store of the replica to move")->required();
-    app.add_option("to,--to", to_, "Store to move the replica to")->required();
+    AddStoreOption(app, "from,--from", from_, "Store of the replica to move")->required();
+    AddStoreOption(app, "to,--to", to_, "Store to move the replica to")->required();
     AddExamples(app, {"region move 7 --from 1 --to 4"});
   }
-  Goal Ask(StartOperatorRequest& request, const pdpb::Region&) const override {
-    request.mutable_move_peer()->set_from_store(from_);
-    request.mutable_move_peer()->set_to_store(to_);
-    const auto is_granted = [this](const pdpb::Region* now) {
-      return now != nullptr && toolkit::PeerOn(*now, from_) == nullptr &&
-             toolkit::PeerOn(*now, to_) != nullptr && HasSettled(*now);
-    };
-    return {fmt::format("region {} is on store {} instead of store {}", id(), to_, from_),
-            is_granted};
+  absl::StatusOr<std::string> Ask(client::Admin& admin,
+                                  StartOperatorRequest& request) const override {
+    ASSIGN_OR_RETURN(const uint64_t from, FindStoreId(admin, from_));
+    ASSIGN_OR_RETURN(const uint64_t to, FindStoreId(admin, to_));
+    request.mutable_move_peer()->set_from_store(from);
+    request.mutable_move_peer()->set_to_store(to);
+    return fmt::format("region {} is on store {} instead of store {}", id(), to, from);
   }
 
-  uint64_t from_ = 0;
-  uint64_t to_ = 0;
+  std::string from_;
+  std::string to_;
 };
 
 class MergeCommand final : public SteerCommand {
@@ -353,10 +250,9 @@ class MergeCommand final : public SteerCommand {
         app.add_option("--into", into_, "Neighbour to merge into; default: the smaller one"), 1);
     AddExamples(app, {"region merge 7", "region merge 7 --into 8"});
   }
-  Goal Ask(StartOperatorRequest& request, const pdpb::Region&) const override {
+  absl::StatusOr<std::string> Ask(client::Admin&, StartOperatorRequest& request) const override {
     request.mutable_merge()->set_into_region(into_);
-    const auto is_granted = [](const pdpb::Region* now) { return now == nullptr; };
-    return {fmt::format("region {} is a part of its neighbour", id()), is_granted};
+    return fmt::format("region {} is a part of its neighbour", id());
   }
   // PD refuses to merge a region whose followers are catching up, as they are right after a split.
   // If they still are after this wait, its refusal names the region.
@@ -390,13 +286,9 @@ class MergeCommand final : public SteerCommand {
 
 class ScatterCommand final : public SteerCommand {
   void DeclareRest(CLI::App& app) override { AddExamples(app, {"region scatter 7"}); }
-  Goal Ask(StartOperatorRequest& request, const pdpb::Region& before) const override {
+  absl::StatusOr<std::string> Ask(client::Admin&, StartOperatorRequest& request) const override {
     request.mutable_scatter();
-    const auto is_granted = [&before](const pdpb::Region* now) {
-      const uint64_t leader = now == nullptr ? 0 : now->leader().store_id();
-      return leader != 0 && leader != before.leader().store_id();
-    };
-    return {fmt::format("region {} is led by its store with the fewest leaders", id()), is_granted};
+    return fmt::format("region {} is led by its store with the fewest leaders", id());
   }
 };
 

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "client/cli/admin/ring.h"
+#include "client/cli/admin/store_argument.h"
 #include "client/cli/command.h"
 #include "client/toolkit/table.h"
 #include "common/base/status_macros.h"
@@ -102,12 +103,11 @@ std::string ListStores(const Ring& ring) {
 class RingCommand final : public ResultCommand {
  public:
   void Declare(CLI::App& app) override {
-    app.add_option("name", keyspace_, "Keyspace with hash partitioning")->required();
+    app.add_option("name", keyspace_, "Keyspace with hash partitioning; or use --keyspace");
     app.add_option("--add", change_.added_weight,
                    "Show what one more store of this weight would move")
         ->check(CLI::Range(0.01, 100.0));
-    app.add_option("--without", change_.removed_store,
-                   "Show what the removal of this store would move");
+    AddStoreOption(app, "--without", without_, "Show what would move without this store");
     app.add_flag(
         "--count", count_,
         "Count keys and bytes exactly, for which the stores read all data; default: estimates");
@@ -118,6 +118,16 @@ class RingCommand final : public ResultCommand {
 
  private:
   absl::StatusOr<Result> Execute(CommandContext& context) override {
+    const std::string& named = context.client_options.keyspace;
+    if (context.names_keyspace && keyspace_.empty()) keyspace_ = named;
+    if (keyspace_.empty()) return Misuse("name the keyspace, as in `flotilla ring orders`");
+    if (context.names_keyspace && keyspace_ != named) {
+      return Misuse("--keyspace and the argument name different keyspaces");
+    }
+    ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
+    if (!without_.empty()) {
+      ASSIGN_OR_RETURN(change_.removed_store, FindStoreId(*admin, without_));
+    }
     ASSIGN_OR_RETURN(const Ring ring, Load(context));
     const std::optional<uint64_t> removed = change_.removed_store;
     if (removed && std::none_of(ring.stores.begin(), ring.stores.end(),
@@ -128,7 +138,6 @@ class RingCommand final : public ResultCommand {
                   list_ ? ListArcs(ring) : DrawRing(ring, context.console.has_colour)};
     result.text += "\n" + ListStores(ring);
     if (change_.added_weight || removed) {
-      ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
       ASSIGN_OR_RETURN(const RingPlan plan, LoadPlan(*admin, ring, change_));
       result.json["plan"] = {{"moved_arcs", plan.moved},
                              {"moved_bytes", plan.moved_bytes},
@@ -179,6 +188,7 @@ class RingCommand final : public ResultCommand {
   }
 
   std::string keyspace_;
+  std::string without_;
   RingChange change_;
   bool count_ = false;
   bool list_ = false;

@@ -2,13 +2,16 @@
 #include <spdlog/fmt/fmt.h>
 
 #include <CLI/App.hpp>
+#include <algorithm>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "client/cli/admin/cluster_wait.h"
+#include "client/cli/admin/store_argument.h"
 #include "client/cli/command.h"
 #include "client/cli/option_values.h"
 #include "client/toolkit/table.h"
@@ -36,27 +39,34 @@ class StoreListCommand final : public ResultCommand {
   }
 };
 
-// A command about the store whose id is its first argument.
+// A command about the store that is its first argument.
 class OneStoreCommand : public ResultCommand {
  public:
   void Declare(CLI::App& app) final {
-    app.add_option("store", id_, "Id of the store, as in `flotilla store list`")->required();
+    AddStoreOption(app, "store", name_, "The store")->required();
     DeclareRest(app);
   }
 
  protected:
   virtual void DeclareRest(CLI::App&) {}
+  virtual absl::StatusOr<Result> ExecuteOn(CommandContext& context, client::Admin* admin) = 0;
   uint64_t id() const { return id_; }
 
  private:
+  absl::StatusOr<Result> Execute(CommandContext& context) final {
+    ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
+    ASSIGN_OR_RETURN(id_, FindStoreId(*admin, name_));
+    return ExecuteOn(context, admin);
+  }
+
+  std::string name_;
   uint64_t id_ = 0;
 };
 
 class DeclareLostCommand final : public OneStoreCommand {
   void DeclareRest(CLI::App& app) override { app.add_flag("--yes", yes_, "Do not ask"); }
 
-  absl::StatusOr<Result> Execute(CommandContext& context) override {
-    ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
+  absl::StatusOr<Result> ExecuteOn(CommandContext& context, client::Admin* admin) override {
     RETURN_IF_ERROR(Confirm(
         context.console, yes_,
         fmt::format(
@@ -75,8 +85,7 @@ class DeclareLostCommand final : public OneStoreCommand {
 };
 
 class StoreShowCommand final : public OneStoreCommand {
-  absl::StatusOr<Result> Execute(CommandContext& context) override {
-    ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
+  absl::StatusOr<Result> ExecuteOn(CommandContext& context, client::Admin* admin) override {
     ASSIGN_OR_RETURN(const StoreDetail store, AwaitStore(context, *admin, StoreId(id())));
     return Result{ToJson(store), ToText(store)};
   }
@@ -118,8 +127,12 @@ class StoreShowCommand final : public OneStoreCommand {
                                    toolkit::HumanBytes(store.stats().capacity()))
                      : "not reported to this leader of PD yet");
     // In PD's own units: only to be compared with those of other stores.
-    line("fullness", fmt::format("{:.4g} by data, {:.4g} by leaders", store.region_score(),
-                                 store.leader_score()));
+    const auto score = [](double value, double weight) {
+      return weight > 0 ? fmt::format("{:.4g}", value) : "weight 0";
+    };
+    line("fullness", fmt::format("{} by data, {} by leaders",
+                                 score(store.region_score(), store.settings().region_weight()),
+                                 score(store.leader_score(), store.settings().leader_weight())));
     return text;
   }
 };
@@ -130,11 +143,10 @@ class StoreUpdateCommand : public OneStoreCommand {
   virtual absl::Status Fill(UpdateStoreRequest& request) const = 0;
 
  private:
-  absl::StatusOr<Result> Execute(CommandContext& context) final {
+  absl::StatusOr<Result> ExecuteOn(CommandContext&, client::Admin* admin) final {
     UpdateStoreRequest request;
     request.set_store_id(id());
     RETURN_IF_ERROR(Fill(request));
-    ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
     ASSIGN_OR_RETURN(const StoreDetail before, admin->steering().StoreById(StoreId(id())));
     ASSIGN_OR_RETURN(const StoreDetail after, admin->steering().UpdateStore(std::move(request)));
     std::vector<Change> changes = {
@@ -221,6 +233,116 @@ class StoreCordonCommand final : public StoreUpdateCommand {
   const bool cordoned_;
 };
 
+std::string DrainText(uint64_t store, uint64_t left, uint64_t at_first, env::Duration elapsed) {
+  std::string text =
+      fmt::format("store {}: {} of {} left", store, left, toolkit::Counted(at_first, "replica"));
+  if (left >= at_first || elapsed < std::chrono::seconds(5)) return text;
+  const auto seconds = static_cast<int64_t>(env::Seconds(elapsed) * static_cast<double>(left) /
+                                            static_cast<double>(at_first - left));
+  return fmt::format("{}, about {}", text, toolkit::HumanSeconds(seconds));
+}
+
+class StoreDrainCommand final : public OneStoreCommand {
+  // A new leader of PD needs some seconds before it moves anything.
+  static constexpr env::Duration kStuckAfter = std::chrono::seconds(30);
+
+  void DeclareRest(CLI::App& app) override {
+    patience_.Declare(app);
+    AddExamples(app, {"store drain 4", "store drain 10.0.0.2:20160 --no-wait"});
+  }
+
+  absl::StatusOr<Result> ExecuteOn(CommandContext& context, client::Admin* admin) override {
+    client::Steering& steering = admin->steering();
+    ASSIGN_OR_RETURN(const StoreDetail before, steering.StoreById(StoreId(id())));
+    UpdateStoreRequest request;
+    request.set_store_id(id());
+    request.set_region_weight(0);
+    request.set_leader_weight(0);
+    RETURN_IF_ERROR(steering.UpdateStore(std::move(request)).status());
+    const double weight = before.settings().region_weight();
+    const double leaders = before.settings().leader_weight();
+    const std::string undo = fmt::format(
+        "`flotilla store weight {} {:g}{}` fills it again", id(), weight > 0 ? weight : 1,
+        weight > 0 && leaders != weight ? fmt::format(" --leaders {:g}", leaders) : "");
+    const bool waits = !patience_.is_none();
+    if (const absl::Status status =
+            waits ? AwaitEmpty(context, steering, before.peers()) : absl::OkStatus();
+        !status.ok()) {
+      return absl::Status(status.code(), fmt::format("{}. It keeps weight 0; {}",
+                                                     std::string(status.message()), undo));
+    }
+    return Result{{{"store", id()}, {"done", waits}, {"replicas", before.peers()}},
+                  fmt::format("store {} {} of {}, and stays in the cluster; {}\n", id(),
+                              waits ? "is drained" : "is being drained",
+                              toolkit::Counted(before.peers(), "replica"), undo)};
+  }
+
+  absl::Status AwaitEmpty(CommandContext& context, client::Steering& steering,
+                          uint64_t at_first) const {
+    StatusLine line(context.console);
+    const env::Instant begun = context.clock.Now();
+    env::Instant advanced_at = begun;
+    uint64_t left = at_first;
+    const auto look = [&]() -> absl::StatusOr<bool> {
+      ASSIGN_OR_RETURN(const StoreDetail store, steering.StoreById(StoreId(id())));
+      if (store.peers() == 0) return true;
+      if (store.settings().region_weight() > 0) {
+        return absl::CancelledError("the store has got another weight meanwhile");
+      }
+      const env::Instant now = context.clock.Now();
+      if (std::exchange(left, store.peers()) != store.peers()) advanced_at = now;
+      line.Show(DrainText(id(), left, at_first, now - begun));
+      if (now - advanced_at < kStuckAfter) return false;
+      liveness::v1::HealthReport health;
+      RETURN_IF_ERROR(steering.Stores(&health).status());
+      for (const auto& note : health.placement()) {
+        // A note about several stores has no id.
+        if (note.cause() == "blocked" && note.text().starts_with("the drain") &&
+            (note.store_id() == id() || note.store_id() == 0)) {
+          return absl::FailedPreconditionError(note.text());
+        }
+      }
+      advanced_at = now;
+      return false;
+      advanced_at = now;
+      return false;
+    };
+    return patience_.Await(context, fmt::format("store {} is not empty", id()), look);
+  }
+
+  Patience patience_{24 * 3600};
+};
+
+// Without the last store of a zone, PD must put two replicas of a region into another one.
+absl::Status WarnOfLastInZone(Console& console, client::Steering& steering,
+                              const StoreDetail& leaving) {
+  ASSIGN_OR_RETURN(const std::vector<StoreDetail> stores, steering.Stores());
+  ASSIGN_OR_RETURN(const auto rules, steering.PlacementRules());
+  for (const steering::v1::PlacementRule& rule : rules) {
+    if (rule.location_labels().empty() || leaving.peers() == 0) continue;
+    const std::string& label = rule.location_labels(0);
+    const auto zone_of = [&label](const StoreDetail& one) {
+      const auto& labels = one.store().labels();
+      const auto found = std::ranges::find(labels, label, &metapb::StoreLabel::key);
+      return found == labels.end() ? "" : found->value();
+    };
+    std::set<std::string> others;
+    for (const StoreDetail& one : stores) {
+      if (one.store().id() != leaving.store().id() && one.state() != "removing" &&
+          one.state() != "lost" && one.settings().region_weight() > 0) {
+        others.insert(zone_of(one));
+      }
+    }
+    if (others.contains(zone_of(leaving)) || others.size() >= rule.count()) continue;
+    console.err << fmt::format(
+        "warning: no other store with {0}={1} takes replicas, so regions will have several in one "
+        "{0}, and may stop if that fails\n",
+        label, zone_of(leaving));
+    break;
+  }
+  return absl::OkStatus();
+}
+
 class StoreRemoveCommand final : public OneStoreCommand {
   void DeclareRest(CLI::App& app) override {
     auto* cancel = app.add_flag("--cancel", cancel_, "Cancel the removal of a store");
@@ -231,11 +353,12 @@ class StoreRemoveCommand final : public OneStoreCommand {
                 {"store remove 4", "store remove 4 --yes --no-wait", "store remove 4 --cancel"});
   }
 
-  absl::StatusOr<Result> Execute(CommandContext& context) override {
-    ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
+  absl::StatusOr<Result> ExecuteOn(CommandContext& context, client::Admin* admin) override {
     client::Steering& steering = admin->steering();
     ASSIGN_OR_RETURN(const StoreDetail before, steering.StoreById(StoreId(id())));
     if (!cancel_) {
+      // It is only advice, and a PD of 0.1.0 has no rules.
+      WarnOfLastInZone(context.console, steering, before).IgnoreError();
       RETURN_IF_ERROR(
           Confirm(context.console, yes_,
                   fmt::format("The {} of store {} at {} will be moved to other stores, and it "
@@ -260,6 +383,7 @@ class StoreRemoveCommand final : public OneStoreCommand {
   absl::Status AwaitEmpty(CommandContext& context, client::Steering& steering,
                           uint64_t at_first) const {
     StatusLine line(context.console);
+    const env::Instant begun = context.clock.Now();
     return patience_.Await(
         context, fmt::format("store {} is not empty", id()), [&]() -> absl::StatusOr<bool> {
           const auto store = steering.StoreById(StoreId(id()));
@@ -270,8 +394,7 @@ class StoreRemoveCommand final : public OneStoreCommand {
           if (store->state() != "removing" && store->state() != "lost") {
             return absl::CancelledError("the removal of the store was cancelled meanwhile");
           }
-          line.Show(fmt::format("store {}: {} of {} left", id(), store->peers(),
-                                toolkit::Counted(at_first, "replica")));
+          line.Show(DrainText(id(), store->peers(), at_first, context.clock.Now() - begun));
           return false;
         });
   }
@@ -297,6 +420,8 @@ void DeclareStoreCommands(CommandTree& tree) {
       true);
   tree.Add<StoreCordonCommand>(store, "uncordon",
                                "Uncordon a store: it gets replicas and leaders again", false);
+  tree.Add<StoreDrainCommand>(
+      store, "drain", "Move all replicas off a store, which stays in the cluster with weight 0");
   tree.Add<StoreRemoveCommand>(store, "remove",
                                "Remove a store after moving its data to other stores");
 }

@@ -6,7 +6,6 @@
 #include <nlohmann/json.hpp>
 #include <string>
 
-#include "absl/strings/ascii.h"
 #include "client/cli/backup/archive_command.h"
 #include "client/cli/option_values.h"
 #include "client/feed/follow.h"
@@ -14,7 +13,6 @@
 #include "client/toolkit/feed_text.h"
 #include "client/toolkit/table.h"
 #include "client/toolkit/time_text.h"
-#include "common/base/feed_name.h"
 #include "common/base/status_macros.h"
 #include "common/pdclient/waiter.h"
 
@@ -27,19 +25,6 @@ absl::StatusOr<uint64_t> PresentOf(client::Admin& admin) {
   pdclient::Waiter<uint64_t> waiter;
   admin.pd().GetTimestamps(1, waiter.callback());
   return waiter.Wait();
-}
-
-// The readers of a named feed trust that its position is a revision of this cluster.
-absl::Status CheckFirstPosition(client::Admin& admin, uint64_t position) {
-  keyspace::v1::GetSuccessionRequest request;
-  request.set_keys(request.ANY);
-  pdclient::Waiter<feed::Succession> waiter;
-  feed::AskSuccession(admin.pd(), request, waiter.callback());
-  ASSIGN_OR_RETURN(const feed::Succession succession, waiter.Wait());
-  const absl::Status status = feed::CheckSameCluster(succession, position);
-  if (status.ok()) return absl::OkStatus();
-  return absl::OutOfRangeError(std::string(status.message()) +
-                               "; create the feed without --after, and watch it with --contents");
 }
 
 // 0 for an empty text.
@@ -169,23 +154,13 @@ class CreateFeedCommand final : public ResultCommand {
   }
 
   absl::StatusOr<Result> Execute(CommandContext& context) override {
-    constexpr size_t kMaxNameBytes = 64;
-    const auto is_allowed = [](char c) { return absl::ascii_isalnum(c) || c == '-' || c == '_'; };
-    if (name_.empty() || name_.size() > kMaxNameBytes || !std::ranges::all_of(name_, is_allowed)) {
-      return Misuse("a feed's name has 1 to 64 letters, digits, '-' and '_'");
+    if (const absl::Status named = feed::CheckName(name_); !named.ok()) {
+      return Misuse(std::string(named.message()));
     }
     absl::StatusOr<uint64_t> position = TimeArgument(context, after_ == "now" ? "" : after_);
     if (!position.ok()) return Misuse("--after: " + std::string(position.status().message()));
     ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
-    const absl::Status found = feed::LoadPosition(admin->gc(), name_).status();
-    if (found.ok()) return absl::AlreadyExistsError(fmt::format("feed {} exists already", name_));
-    if (!absl::IsNotFound(found)) return found;
-    if (*position == 0) {
-      ASSIGN_OR_RETURN(position, PresentOf(*admin));
-    } else {
-      RETURN_IF_ERROR(CheckFirstPosition(*admin, *position));
-    }
-    RETURN_IF_ERROR(feed::SavePosition(admin->gc(), name_, *position));
+    ASSIGN_OR_RETURN(position, feed::CreateNamed(admin->pd(), name_, *position));
     return Result{{{"name", name_}, {"revision", std::to_string(*position)}},
                   fmt::format("created feed {} at {}\n", name_, toolkit::TimestampText(*position))};
   }
@@ -213,9 +188,7 @@ class DeleteFeedCommand final : public ResultCommand {
 
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
-    const absl::Status status = admin->gc().DeleteBarrier(BarrierOfFeed(name_)).status();
-    if (absl::IsNotFound(status)) return absl::NotFoundError("there is no feed " + name_);
-    RETURN_IF_ERROR(status);
+    RETURN_IF_ERROR(feed::DeleteNamed(admin->gc(), name_));
     return Result{{{"name", name_}}, fmt::format("deleted feed {}\n", name_)};
   }
 

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "client/cli/admin/region_text.h"
+#include "client/cli/admin/store_argument.h"
 #include "client/cli/command.h"
 #include "client/cli/option_values.h"
 #include "client/cli/recover/recovery_plan.h"
@@ -300,7 +301,7 @@ Result Describe(const client::KeyCodec& codec, const std::vector<RegionPlan>& re
 
 class RecoverCommand final : public ResultCommand {
   void Declare(CLI::App& app) override {
-    app.add_option("--lost-stores", lost_, "Ids of the stores that are permanently lost")
+    AddStoreOption(app, "--lost-stores", lost_names_, "The stores that are permanently lost")
         ->delimiter(',')
         ->required();
     auto* plan = app.add_flag("--plan", plan_, "Only print the plan; the default");
@@ -325,6 +326,10 @@ class RecoverCommand final : public ResultCommand {
     const Console& console = context.console;
     ASSIGN_OR_RETURN(client::RegionAdmin* const regions, context.regions());
     const client::KeyCodec& codec = regions->codec();
+    ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
+    for (const std::string& name : lost_names_) {
+      ASSIGN_OR_RETURN(lost_.emplace_back(), FindStoreId(*admin, name));
+    }
     Recovery recovery(context, {lost_.begin(), lost_.end()});
     const absl::Status may_be_lost = recovery.GiveUpStores(/*check_only=*/true);
     // A plan may be made in advance; what it needs is that the stores are known.
@@ -469,6 +474,7 @@ class RecoverCommand final : public ResultCommand {
             left.empty() ? ExitCode::kOk : ExitCode::kFailed};
   }
 
+  std::vector<std::string> lost_names_;
   std::vector<uint64_t> lost_;
   bool plan_ = false;
   bool apply_ = false;

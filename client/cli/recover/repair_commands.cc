@@ -17,8 +17,10 @@
 
 #include "absl/algorithm/container.h"
 #include "absl/cleanup/cleanup.h"
+#include "client/cli/admin/store_argument.h"
 #include "client/cli/command.h"
 #include "client/cli/option_values.h"
+#include "client/sdk/region_change.h"
 #include "client/toolkit/table.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
@@ -282,7 +284,7 @@ class CheckCommand final : public ResultCommand {
 class RepairCommand final : public ResultCommand {
   void Declare(CLI::App& app) override {
     app.add_option("id", id_, "Region id")->required();
-    app.add_option("--store", store_, "Store of the replica to rebuild")->required();
+    AddStoreOption(app, "--store", store_name_, "Store of the replica to rebuild")->required();
     app.add_flag("--yes", yes_, "Do not ask");
     patience_.Declare(app);
   }
@@ -290,6 +292,7 @@ class RepairCommand final : public ResultCommand {
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     const Console& console = context.console;
     ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
+    ASSIGN_OR_RETURN(store_, FindStoreId(*admin, store_name_));
     ASSIGN_OR_RETURN(const pdpb::Region region, admin->RegionById(RegionId(id_)));
     RETURN_IF_ERROR(Confirm(
         console, yes_,
@@ -329,7 +332,7 @@ class RepairCommand final : public ResultCommand {
                      uint64_t old_peer) const {
     const std::string unfinished =
         fmt::format("the replica of region {} on store {} is not rebuilt", id_, store_);
-    NewLeaderExcuse excuse;
+    client::NewLeaderExcuse excuse;
     return patience_.Await(context, unfinished, [&]() -> absl::StatusOr<bool> {
       const auto now = admin.RegionById(RegionId(id_));
       // PD may be electing a leader.
@@ -346,6 +349,7 @@ class RepairCommand final : public ResultCommand {
   }
 
   uint64_t id_ = 0;
+  std::string store_name_;
   uint64_t store_ = 0;
   bool yes_ = false;
   Patience patience_{600};

@@ -42,7 +42,7 @@ TEST(CliTest, WrongUsageIsTwo) {
 
 TEST(CliTest, HelpSaysExitCodesAndEscapes) {
   CliHarness cli;
-  const CliResult result = cli.Run({"--help"});
+  const CliResult result = cli.Run({"help", "options"});
   EXPECT_EQ(result.code, ExitCode::kOk);
   EXPECT_THAT(result.out, HasSubstr("Exit codes: 0 success"));
   EXPECT_THAT(result.out, HasSubstr("\\xHH"));

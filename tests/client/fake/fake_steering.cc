@@ -266,6 +266,7 @@ absl::Status FakeSteering::CallStores(std::string_view method, const Message& re
     if (before_look) before_look();
     const uint64_t id = To<v1::GetStoresRequest>(request).store_id();
     if (id != 0 && find(id) == stores.end()) return absl::NotFoundError("no such store");
+    if (id == 0) *To<v1::GetStoresResponse>(response)->mutable_health() = health;
     // A store that is being removed loses a replica each time somebody looks.
     if (const auto left = replicas_left.find(id); left != replicas_left.end()) {
       if (left->second > 0) --left->second;

@@ -66,6 +66,7 @@ class FakeSteering {
   // Regions of whose leaders PD has not heard yet.
   std::set<uint64_t> unheard;
   std::vector<registry::v1::HotKey> hot_keys;
+  liveness::v1::HealthReport health;
   // The answer to GetRingPlan (none: this PD is too old for it), and the last request.
   std::optional<steering::v1::GetRingPlanResponse> ring_plan{std::in_place};
   steering::v1::GetRingPlanRequest ring_plan_request;
