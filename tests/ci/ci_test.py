@@ -282,7 +282,7 @@ class StepsTest(unittest.TestCase):
         self.assertEqual(affected("docs/a.md"), set())
         self.assertEqual(affected("deploy/helm/flotilla/values.yaml"), {"kubernetes"})
         self.assertEqual(affected("common/raft/raft.cc"), {"seeds", "upgrade-all", "releases", "cases", "interop", "alone",
-                                                           "asan", "asan-alone", "asan-faults", "tsan", "tsan-alone"})
+                                                           "processes", "asan", "asan-alone", "asan-faults", "tsan", "tsan-alone"})
 
     def test_the_inputs_of_all_long_steps_exist(self):
         for step in LONG:
