@@ -76,12 +76,13 @@ struct FakeStore final : pdclient::HeartbeatListener {
     if (calls >= 3) return;
     ++calls;
     request.set_store_id(id);
-    pd.CallMethod<Request, Response>(method, std::move(request), [this](const auto& answer) {
-      --calls;
-      if constexpr (std::is_same_v<Response, usage::v1::ReportResponse>) {
-        if (answer.ok()) quotas_hash = answer->quotas_hash();
-      }
-    });
+    pd.CallMethod<Request, Response>(
+        method, std::move(request), [this]([[maybe_unused]] const auto& answer) {
+          --calls;
+          if constexpr (std::is_same_v<Response, usage::v1::ReportResponse>) {
+            if (answer.ok()) quotas_hash = answer->quotas_hash();
+          }
+        });
   }
 
   const uint64_t id;
