@@ -50,6 +50,8 @@ std::string Availability::Run(env::Duration time) {
   const Victim victim = ChooseVictim(is_member);
   cluster_.Note(fmt::format("{} begins at {}", name, victim.host));
   fault.begin(cluster_, victim);
+  // Flapping has ended by now, and its victim's probation may end after 30 s.
+  if (fault.name == "flapping") time = std::min<env::Duration>(time, std::chrono::seconds(20));
   cluster_.RunFor(time);
   CheckVerdict(is_member ? fault.for_member : fault.for_store, victim);
   cluster_.Note(
