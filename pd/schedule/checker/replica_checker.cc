@@ -36,6 +36,8 @@ class RegionRepair {
   std::optional<Operator> Complete(const RuleFit& fit);
   std::optional<Operator> ReplaceGone(const RuleFit& fit);
   std::optional<Operator> RemoveOrphan();
+  // An interrupted move has left it on a store that is being removed, so it will never vote.
+  std::optional<Operator> RemoveDrainedLearner();
   std::optional<Operator> FixLeader();
   std::optional<Operator> KeepApart(const RuleFit& fit);
   // A store that has failed may return, so its replica stays until the store counts as lost.
@@ -92,7 +94,7 @@ std::optional<Operator> RegionRepair::Next() {
     }
   }
   // No replica counts as surplus while one is missing.
-  if (waits_) return std::nullopt;
+  if (waits_) return RemoveDrainedLearner();
   if (std::optional<Operator> op = RemoveOrphan(); op.has_value() || waits_) return op;
   if (std::optional<Operator> op = FixLeader(); op.has_value()) return op;
   for (const RuleFit& fit : fit_.rules) {
@@ -218,6 +220,17 @@ std::optional<Operator> RegionRepair::RemoveOrphan() {
   if (worst == fit_.orphans.end()) return std::nullopt;
   WantedPeers wanted = PeersOf(region_);
   wanted.erase(StoreId((*worst)->store_id()));
+  Need("remove-extra-replica", "no placement rule requires this replica");
+  return Make(OperatorKind::kReplica, wanted);
+}
+
+std::optional<Operator> RegionRepair::RemoveDrainedLearner() {
+  const auto learner = std::ranges::find_if(fit_.orphans, [this](const metapb::Peer* peer) {
+    return peer->role() == metapb::Learner && IsDrained(view_, region_, *peer);
+  });
+  if (learner == fit_.orphans.end()) return std::nullopt;
+  WantedPeers wanted = PeersOf(region_);
+  wanted.erase(StoreId((*learner)->store_id()));
   Need("remove-extra-replica", "no placement rule requires this replica");
   return Make(OperatorKind::kReplica, wanted);
 }

@@ -52,6 +52,12 @@ TEST(UnevenTest, DrawnClustersComeToRest) {
   }
 }
 
+// One store of its region cannot be drained, and the learner of a cancelled move is on another.
+TEST(UnevenTest, ABlockedDrainDoesNotKeepALearnerOnAnotherDrainedStore) {
+  UnevenRun run(UnevenPlan::Draw(1374));
+  ExpectRest(run);
+}
+
 TEST(UnevenTest, NewStoresFillAlthoughTheFullestCannotGiveToThem) {
   UnevenPlan plan = ZonesWith({8, 9, 9}, 720);
   for (int i = 0; i < 3; ++i) plan.Join(0, {.zone = 2});
