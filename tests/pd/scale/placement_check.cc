@@ -58,9 +58,13 @@ bool PlacementCheck::MayTake(const metapb::Region& region, uint64_t store) const
 }
 
 int PlacementCheck::IsolationGain(const metapb::Region& region, uint64_t from, uint64_t to) const {
+  const bool has_surplus = std::ranges::count(region.peers(), metapb::Voter, &metapb::Peer::role) >
+                           std::ssize(plan_->regions[region.id() - kFirstPlannedRegion].stores);
   int gain = 0;
   for (const metapb::Peer& peer : region.peers()) {
     if (peer.store_id() == from || peer.role() != metapb::Voter) continue;
+    // A lost voter that already has a successor counts for no zone.
+    if (has_surplus && !stores_[peer.store_id()].is_present) continue;
     const uint64_t zone = plan_->StoreAt(peer.store_id()).zone;
     gain += int{zone == plan_->StoreAt(from).zone} - int{zone == plan_->StoreAt(to).zone};
   }
