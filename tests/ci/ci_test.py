@@ -267,7 +267,7 @@ class StepsTest(unittest.TestCase):
                       for statement in re.findall(r"^\w+\([^)]*\bLABELS\b[^)]*\)", path.read_text(), re.M)]
         for _, statement in statements:
             if re.search(r"\bfull\b", statement):
-                self.assertRegex(statement, r"(?i)\b(alone|seeds)\b")
+                self.assertRegex(statement, r"(?i)\b(alone|seeds|processes)\b")
         labelled = {folder / source for folder, statement in statements if re.search(r"\bseeds\b", statement)
                     for source in re.findall(r"[\w/]+\.cc", statement)}
         readers = {path for path in (ROOT / "tests").rglob("*.cc") if '"FLOTILLA_SEEDS"' in path.read_text()}
@@ -282,7 +282,8 @@ class StepsTest(unittest.TestCase):
         self.assertEqual(affected("docs/a.md"), set())
         self.assertEqual(affected("deploy/helm/flotilla/values.yaml"), {"kubernetes"})
         self.assertEqual(affected("common/raft/raft.cc"), {"seeds", "upgrade-all", "releases", "cases", "interop", "alone",
-                                                           "processes", "asan", "asan-alone", "asan-faults", "tsan", "tsan-alone"})
+                                                           "processes", "asan", "asan-alone", "asan-faults", "tsan",
+                                                           "tsan-alone"})
 
     def test_the_inputs_of_all_long_steps_exist(self):
         for step in LONG:

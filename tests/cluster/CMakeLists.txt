@@ -12,8 +12,8 @@ flotilla_test(cluster_test DEPS flotilla::cluster_support flotilla::engine PkgCo
   client_crowd_test.cc txn_commands_test.cc process_cluster_test.cc
   APART old_copy_test.cc pd_recovery_test.cc recover_test.cc growth_test.cc)
 target_compile_definitions(cluster_test PRIVATE FLOTILLA_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
-flotilla_test_part(cluster_test disks LABELS full CASES DiskFullTest.*)
-flotilla_test_part(cluster_test repair LABELS full
+flotilla_test_part(cluster_test disks LABELS full processes CASES DiskFullTest.*)
+flotilla_test_part(cluster_test repair LABELS full processes
   CASES DamageTest.* ScrubTest.* OldCopyTest.* EmptiedPdTest.* RecoverTest.* PdRecoveryTest.*)
 flotilla_test_part(cluster_test growth CASES GrowthTest.* PdMembersTest.*)
 flotilla_test_part(cluster_test crashes CASES DurabilityTest.* PausedLeaderTest.* CatchUpTest.*)

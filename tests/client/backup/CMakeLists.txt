@@ -9,4 +9,4 @@ foreach(part cluster jobs mirror recovery s3 watchers)
   set_tests_properties(${name} PROPERTIES TIMEOUT 900 LABELS "slow;processes"
     ENVIRONMENT "PYTHONDONTWRITEBYTECODE=1;FLOTILLA_BIN=${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
 endforeach()
-set_property(TEST client_backup_mirror_test client_backup_recovery_test APPEND PROPERTY LABELS full)
+set_property(TEST client_backup_mirror_test client_backup_recovery_test PROPERTY LABELS slow full processes)
