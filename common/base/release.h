@@ -109,6 +109,7 @@ inline constexpr Feature kUserRoles{kRelease0_5, "users with a role"};
 // An older server would give a forwarded call the rights of the server that forwards it.
 inline constexpr Feature kForwarding{kRelease0_5, "forwarded calls"};
 inline constexpr Feature kStorePartners{kRelease0_5, "the option schedule.store-partners"};
+inline constexpr Feature kManualHold{kRelease0_5, "the option schedule.manual-hold"};
 inline constexpr Feature kQuickTombstones{kRelease0_5, "tombstones without a scan of all regions"};
 inline constexpr Feature kRegionSummaries{kRelease0_5, "summaries of many regions"};
 

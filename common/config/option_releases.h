@@ -24,7 +24,7 @@ inline std::optional<Release> FirstReleaseWith(std::string_view option) {
       {"gc.retention", features::kGc},
       {"gc.", features::kGcYielding},
       {"schedule.own-store-", features::kOwnStoreLimits},
-      {"schedule.manual-hold", features::kStorePartners},
+      {"schedule.manual-hold", features::kManualHold},
       {"schedule.store-partners", features::kStorePartners}};
   for (const auto& [prefix, feature] : kAdded) {
     if (option.starts_with(prefix)) return feature.release;
