@@ -7,7 +7,9 @@
 #include <chrono>
 
 #include "client/cli/option_values.h"
+#include "client/sdk/range/range_source.h"
 #include "common/base/bytes.h"
+#include "common/base/status_macros.h"
 
 namespace flotilla::cli {
 namespace {
@@ -18,6 +20,15 @@ constexpr env::Duration kLongestPause = std::chrono::milliseconds(500);
 constexpr double kMaxSeconds = 30 * 24 * 3600;
 
 }  // namespace
+
+absl::StatusOr<client::RangeSource> CommandContext::range_source() const {
+  if (transactional) {
+    ASSIGN_OR_RETURN(client::TxnClient* const client, session.transactions());
+    return client::RangeSource::Of(client->engine());
+  }
+  ASSIGN_OR_RETURN(client::RawClient* const client, session.raw());
+  return client::RangeSource::Of(client->core());
+}
 
 Result Misuse(std::string what) { return {{}, "", ExitCode::kUsage, std::move(what)}; }
 

@@ -27,6 +27,10 @@ namespace CLI {
 class App;
 }
 
+namespace flotilla::client {
+struct RangeSource;
+}
+
 namespace flotilla::cli {
 
 // The cluster connection of one command or one shell.
@@ -53,6 +57,7 @@ struct CommandContext {
   absl::StatusOr<client::RegionAdmin*> regions() const {
     return transactional ? session.txn_regions() : session.regions();
   }
+  absl::StatusOr<client::RangeSource> range_source() const;
 };
 
 class Command {

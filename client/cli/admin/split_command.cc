@@ -171,14 +171,7 @@ class SplitCommand final : public ResultCommand {
 
   absl::StatusOr<std::vector<std::string>> CutEvenly(CommandContext& context, const KeyRange& range,
                                                      const std::string& what) const {
-    client::RangeSource source;
-    if (context.transactional) {
-      ASSIGN_OR_RETURN(client::TxnClient* const client, context.session.transactions());
-      source = client::RangeSource::Of(client->engine());
-    } else {
-      ASSIGN_OR_RETURN(client::RawClient* const client, context.session.raw());
-      source = client::RangeSource::Of(client->core());
-    }
+    ASSIGN_OR_RETURN(const client::RangeSource source, context.range_source());
     StatusLine line(context.console);
     auto keys = client::FindEvenSplit(source, range, parts_, [&line](uint64_t count) {
       line.Show(fmt::format("read {}", toolkit::Counted(count, "key")));

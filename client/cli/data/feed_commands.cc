@@ -1,7 +1,7 @@
 // `flotilla watch` and `flotilla feed`.
 #include <spdlog/fmt/fmt.h>
 
-#include <CLI/App.hpp>
+#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <nlohmann/json.hpp>
 #include <string>
@@ -74,14 +74,7 @@ class WatchCommand final : public ResultCommand {
     const absl::StatusOr<uint64_t> until = TimeArgument(context, until_);
     if (!after.ok()) return Misuse("--after: " + std::string(after.status().message()));
     if (!until.ok()) return Misuse("--until: " + std::string(until.status().message()));
-    client::RangeSource source;
-    if (context.transactional) {
-      ASSIGN_OR_RETURN(client::TxnClient* const client, context.session.transactions());
-      source = client::RangeSource::Of(client->engine());
-    } else {
-      ASSIGN_OR_RETURN(client::RawClient* const client, context.session.raw());
-      source = client::RangeSource::Of(client->core());
-    }
+    ASSIGN_OR_RETURN(const client::RangeSource source, context.range_source());
     options_.ranges = {{range.start, range.end}};
     options_.after = after_ == "now" ? 0 : *after;
     options_.by_commit = order_ == "commit";
