@@ -35,6 +35,7 @@ void AddNote(const char* cause, const std::vector<uint64_t>& stores, std::string
   auto& note = notes.emplace_back();
   note.set_cause(cause);
   if (stores.size() == 1) note.set_store_id(stores[0]);
+  note.mutable_store_ids()->Assign(stores.begin(), stores.end());
   note.set_text(std::move(text));
 }
 

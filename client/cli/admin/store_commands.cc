@@ -296,9 +296,8 @@ class StoreDrainCommand final : public OneStoreCommand {
       liveness::v1::HealthReport health;
       RETURN_IF_ERROR(steering.Stores(&health).status());
       for (const auto& note : health.placement()) {
-        // A note about several stores has no id.
         if (note.cause() == "blocked" && note.text().starts_with("the drain") &&
-            (note.store_id() == id() || note.store_id() == 0)) {
+            std::ranges::count(note.store_ids(), id()) > 0) {
           return absl::FailedPreconditionError(note.text());
         }
       }
@@ -358,7 +357,11 @@ class StoreRemoveCommand final : public OneStoreCommand {
     ASSIGN_OR_RETURN(const StoreDetail before, steering.StoreById(StoreId(id())));
     if (!cancel_) {
       // It is only advice, and a PD of 0.1.0 has no rules.
-      WarnOfLastInZone(context.console, steering, before).IgnoreError();
+      const absl::Status checked = WarnOfLastInZone(context.console, steering, before);
+      if (!checked.ok() && !absl::IsUnimplemented(checked)) {
+        context.console.err << "warning: cannot check whether it is the last store of its zone: "
+                            << checked.message() << '\n';
+      }
       RETURN_IF_ERROR(
           Confirm(context.console, yes_,
                   fmt::format("The {} of store {} at {} will be moved to other stores, and it "

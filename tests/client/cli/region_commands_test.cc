@@ -98,7 +98,10 @@ TEST_F(RegionCommandsTest, ADrainEndsWhenTheStoreIsEmptyOrNothingMoves) {
   EXPECT_EQ(cli_.Run({"store", "drain", "2", "--wait", "2m"}).code, ExitCode::kUnavailable);
   auto& note = *cli_.steering().health.add_placement();
   note.set_cause("blocked");
-  note.set_text("the drain of store 2 cannot go on: store 4 is cordoned");
+  note.set_text("the drain of stores 1, 3 cannot go on: store 4 is cordoned");
+  for (const int other : {1, 3}) note.add_store_ids(other);
+  EXPECT_EQ(cli_.Run({"store", "drain", "2", "--wait", "2m"}).code, ExitCode::kUnavailable);
+  note.add_store_ids(2);
   const testing::CliResult stuck = cli_.Run({"store", "drain", AddressOf(2), "--progress"});
   EXPECT_EQ(stuck.code, ExitCode::kFailed);
   EXPECT_THAT(stuck.err, HasSubstr("store 2: 1 of 1 replica left"));
