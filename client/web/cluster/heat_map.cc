@@ -72,10 +72,19 @@ toolkit::Json HeatMap::ToJson(const std::vector<pdpb::Region>& regions,
                      {"columns", toolkit::Json::array()}};
   if (regions.empty()) return json;
   const size_t per_row = (regions.size() + kMaxRows - 1) / kMaxRows;
-  for (size_t i = 0; i < regions.size(); i += per_row) {
-    const toolkit::KeySpaces::Place place = spaces.StartOf(regions[i].region());
-    json["rows"].push_back({{"region", regions[i].region().id()},
-                            {"regions", std::min(per_row, regions.size() - i)},
+  // The index of each row's first region, and then the number of regions.
+  std::vector<size_t> starts = {0};
+  while (starts.back() < regions.size()) {
+    const size_t first = starts.back();
+    const toolkit::KeySpaces::Place place = spaces.StartOf(regions[first].region());
+    size_t end = first + 1;
+    while (end < std::min(first + per_row, regions.size()) &&
+           spaces.StartOf(regions[end].region()).space == place.space) {
+      ++end;
+    }
+    starts.push_back(end);
+    json["rows"].push_back({{"region", regions[first].region().id()},
+                            {"regions", end - first},
                             {"space", place.space},
                             {"arc", place.arc},
                             {"key", toolkit::ShortenKey(place.label)}});
@@ -85,8 +94,9 @@ toolkit::Json HeatMap::ToJson(const std::vector<pdpb::Region>& regions,
     for (const auto& [id, cell] : column.cells) {
       if (!cell.range.has_value()) continue;
       const auto [first, end] = RegionsIn(regions, *cell.range);
-      for (size_t row = first / per_row; row * per_row < end; ++row) {
-        const size_t shared = std::min(end, (row + 1) * per_row) - std::max(first, row * per_row);
+      const auto after = std::ranges::upper_bound(starts, first);
+      for (auto row = static_cast<size_t>(after - starts.begin() - 1); starts[row] < end; ++row) {
+        const size_t shared = std::min(end, starts[row + 1]) - std::max(first, starts[row]);
         const double share =
             static_cast<double>(shared) / static_cast<double>(end - first) / column.samples;
         rows[row].reads += share * cell.sum.reads;

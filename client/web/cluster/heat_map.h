@@ -22,6 +22,7 @@ class HeatMap {
  public:
   static constexpr std::chrono::milliseconds kColumn = std::chrono::seconds(15);
   static constexpr size_t kColumns = 240;
+  // Each change of the key set begins a further row.
   static constexpr size_t kMaxRows = 100;
   static constexpr size_t kMaxRegionsOfColumn = 1024;
 

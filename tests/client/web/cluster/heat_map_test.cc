@@ -6,6 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "common/base/coding.h"
+
 namespace flotilla::web {
 namespace {
 
@@ -52,6 +54,25 @@ TEST(HeatMapTest, RowsAndColumnsAreBounded) {
   EXPECT_EQ(json.at("rows").size(), HeatMap::kMaxRows);
   EXPECT_EQ(json.at("columns").size(), HeatMap::kColumns);
   EXPECT_EQ(CellsOf(heat, regions, 0), "[[0,3,0],[99,0,5]]");
+}
+
+TEST(HeatMapTest, NoRowSpansTwoKeySets) {
+  keyspacepb::KeyspaceMeta keyspace;
+  keyspace.set_name("DEFAULT");
+  std::vector<std::string> boundaries;
+  for (const char kind : {'r', 'x'}) {
+    for (int i = 100; i < 200; ++i) {
+      boundaries.push_back(EncodeMemcomparable(std::string{kind, 0, 0, 0} + std::to_string(i)));
+    }
+  }
+  const auto regions = RegionsCutAt(boundaries);
+  HeatMap heat;
+  heat.Add(0, {{102, {0, 5}}});
+  heat.OnRegions(regions);
+  const toolkit::Json json = heat.ToJson(regions, toolkit::KeySpaces({keyspace}));
+  const toolkit::Json& row = json.at("rows").at(json["columns"][0]["cells"][0][0].get<size_t>());
+  EXPECT_EQ(row.at("region"), 102);
+  EXPECT_EQ(row.at("space"), 1);
 }
 
 }  // namespace
