@@ -302,6 +302,7 @@ absl::Status Store::Impl::AddKeeper() {
 
 void Store::Impl::AddDebugService() {
   diagnostics::DebugService::Parts parts{&base_.clock, &base_.metrics, storage_.disk.get()};
+  parts.memory_budget_bytes = config_.memory.budget_bytes;
   parts.pages["config"] = [this] { return live_.ToJson(config_json_); };
   parts.pages["regions"] = [this] { return RegionsToJson(core_->index()); };
   parts.pages["region-metrics"] = [this] {

@@ -125,6 +125,7 @@ Json VitalsToJson(const std::vector<ServerVitals>& servers) {
                       {"cores", vitals->cores()},
                       {"resident_bytes", vitals->resident_bytes()},
                       {"memory_limit_bytes", vitals->memory_limit_bytes()},
+                      {"memory_budget_bytes", vitals->memory_budget_bytes()},
                       {"disk_bytes", vitals->disk_bytes()},
                       {"disk_available_bytes", vitals->disk_available_bytes()},
                       {"syncs", vitals->syncs()},

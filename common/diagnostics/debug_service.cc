@@ -103,6 +103,7 @@ void DebugService::GetVitals(const debug::v1::GetVitalsRequest& /*request*/,
   vitals->set_cores(static_cast<uint32_t>(cores_));
   vitals->set_resident_bytes(metrics::ResidentBytes());
   vitals->set_memory_limit_bytes(memory_limit_bytes_);
+  vitals->set_memory_budget_bytes(parts_.memory_budget_bytes);
   vitals->set_disk_bytes(parts_.disk->capacity());
   vitals->set_disk_available_bytes(parts_.disk->available());
   const auto syncs = raftlog::SyncSeconds(*parts_.metrics).Collect().histogram;

@@ -32,6 +32,7 @@ class DebugService {
     const disk::DiskReserve* disk = nullptr;
     // Those of this kind of server, by name.
     std::map<std::string, std::function<absl::StatusOr<std::string>()>> pages = {};
+    uint64_t memory_budget_bytes = 0;
   };
   explicit DebugService(Parts parts);
   ~DebugService() { Stop(); }

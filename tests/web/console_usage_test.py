@@ -24,6 +24,7 @@ class UsageTest(ClusterCase):
     def test_the_heat_map_finds_the_busy_range_and_a_server_that_stops_is_named(self):
         self.cluster = cluster = self.enterContext(ConsoleCluster())
         cluster.cli("region", "split", "a", "busy", "c", "d")
+        cluster.cli("keyspace", "create", "idle")
         cluster.load("--keys", "200", "--rate", "600", "--key-prefix", "busy")
         page = self.view("heat")
         page.until(lambda: "busy" in "".join(page.texts("[aria-label='Busiest ranges'] tbody td")[:1]), "the busy range is first")
@@ -31,9 +32,14 @@ class UsageTest(ClusterCase):
         # The map does not show the time before the first sample as idle.
         page.wait("""import('./console/api.js').then((api) => api.request('GET', 'api/heat')).then(({columns, column_ms: step}) =>
             document.querySelector('canvas').width <= 1 + (columns.at(-1).at_ms - columns[0].at_ms) / step)""")
+        bands = ["DEFAULT", "idle", "DEFAULT (txn)", "idle (txn)"]
+        page.until(lambda: page.texts(".heat .labels .band") == bands, "a band for each key set, and none for a gap")
         screenshots(page, "heat-under-load")
         page = self.view("servers")
-        page.wait_text("[data-key='store 1']", "MiB of")
+        page.wait_text("[data-key='store 1']", "iB budget")
+        links = page.eval("""import('./console/servers.js').then(({withRegionLinks}) =>
+            withRegionLinks('Get took 2 s, region 47: 2 s in subregion 3').map((part) => part.hash || part))""")
+        self.assertEqual(links, ["Get took 2 s, ", "region ", "#/region/47", ": 2 s in subregion 3"])
         cluster.stores_by_id()[1].kill()
         page.wait_text("[data-key='store 1'] .badge.bad[title*='not reachable']", "no answer")
         page.wait_text("[aria-label='Slowest requests']", "lacks the requests of store 1.")

@@ -2,14 +2,15 @@
 import { h, patch } from "./dom.js";
 import { NONE, clock, duration, latency, size } from "./format.js";
 import {
-  card, command, empty, errorNote, meter, noAnswerBadge, resource, table,
+  card, command, empty, errorNote, meter, noAnswerBadge, regionLink, resource, table,
 } from "./widgets.js";
 
 /**
  * @typedef {{ended_at_ms: number, seconds: number, text: string}} SlowRequest
  * @typedef {{uptime_ms: number, cpu_seconds: number, cores: number, resident_bytes: number,
- *   memory_limit_bytes: number, disk_bytes: number, disk_available_bytes: number, syncs: number,
- *   sync_seconds: number, slow_requests: SlowRequest[]}} Vitals
+ *   memory_limit_bytes: number, memory_budget_bytes: number, disk_bytes: number,
+ *   disk_available_bytes: number, syncs: number, sync_seconds: number,
+ *   slow_requests: SlowRequest[]}} Vitals
  * @typedef {{name: string, address: string, error?: string, vitals?: Vitals}} Server
  * @typedef {[string, ...import("./dom.js").Child[]]} Row
  */
@@ -36,14 +37,19 @@ function serverRow({ name, address, error, vitals: now }, earlier) {
   const before = earlier && earlier.uptime_ms < now.uptime_ms ? earlier : START;
   const cores = 1000 * (now.cpu_seconds - before.cpu_seconds) / (now.uptime_ms - before.uptime_ms);
   const syncs = now.syncs - before.syncs;
-  const { resident_bytes: memory, memory_limit_bytes: limit, disk_bytes: disk } = now;
+  const { resident_bytes: memory, memory_budget_bytes: budget, disk_bytes: disk } = now;
+  const limit = budget || now.memory_limit_bytes;
   const used = disk - now.disk_available_bytes;
   return [name, name, address, duration(now.uptime_ms),
     share(cores, now.cores, `${cores.toFixed(2)} of ${now.cores}`),
-    share(memory, limit, `${size(memory)} of ${size(limit)}`),
+    share(memory, limit, `${size(memory)} of ${size(limit)}${budget ? " budget" : ""}`),
     share(used, disk, `${size(used)} of ${size(disk)}`),
     syncs > 0 ? latency(1000 * (now.sync_seconds - before.sync_seconds) / syncs) : NONE];
 }
+
+/** @param {string} text */
+export const withRegionLinks = (text) => text.split(/\b(region )(\d+)\b/)
+  .map((part, i) => i % 3 === 2 ? regionLink(Number(part)) : part);
 
 /**
  * @param {Server[]} servers
@@ -56,7 +62,7 @@ function slowRows(servers) {
     .sort((a, b) => b.one.seconds - a.one.seconds)
     .slice(0, SLOW_REQUESTS_SHOWN)
     .map(({ name, one }) => [`${name}/${one.seconds}`, latency(1000 * one.seconds),
-      clock(one.ended_at_ms), name, h("span.wrap", {}, one.text)]);
+      clock(one.ended_at_ms), name, h("span.wrap", {}, withRegionLinks(one.text))]);
 }
 
 /** @returns {import("./widgets.js").View} */
