@@ -12,6 +12,8 @@
 #include <string>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/numbers.h"
+#include "common/base/bytes.h"
 #include "common/base/utf8.h"
 #include "common/sqlite/statement.h"
 
@@ -35,12 +37,21 @@ void Return(sqlite3_context* call, std::string_view bytes) {
 
 // Unlike CAST, this makes no 0 of other text.
 void Number(sqlite3_context* call, Arguments arguments) {
-  // The conversion would change the argument, which may be a constant of the statement.
-  const std::unique_ptr<sqlite3_value, decltype(&sqlite3_value_free)> copy(
-      sqlite3_value_dup(arguments[0]), &sqlite3_value_free);
-  if (copy == nullptr) return sqlite3_result_error_nomem(call);
-  const int type = sqlite3_value_numeric_type(copy.get());
-  if (type == SQLITE_INTEGER || type == SQLITE_FLOAT) sqlite3_result_value(call, copy.get());
+  // sqlite3_value_numeric_type would change the argument, which may be a constant of the statement,
+  // and in SQLite 3.53 it crashes on a copy.
+  const int type = sqlite3_value_type(arguments[0]);
+  if (type == SQLITE_BLOB) return;
+  if (type != SQLITE_TEXT) return sqlite3_result_value(call, arguments[0]);
+  const absl::string_view text = ToAbsl(ValueBytes(arguments[0]));
+  if (int64_t integer = 0; absl::SimpleAtoi(text, &integer)) {
+    return sqlite3_result_int64(call, integer);
+  }
+  // SQLite converts it, so that it equals a literal of the same digits.
+  double real = 0;
+  if (text.find_first_not_of("0123456789+-.eE \t\n\v\f\r") == text.npos &&
+      absl::SimpleAtod(text, &real)) {
+    sqlite3_result_double(call, sqlite3_value_double(arguments[0]));
+  }
 }
 
 // `next(rest)` takes a field from the text, which it resets after the last. A negative `position`
