@@ -12,6 +12,7 @@
 #include "common/base/coding.h"
 #include "common/base/key_group.h"
 #include "common/base/key_text.h"
+#include "common/base/proto_text.h"
 #include "common/base/status_macros.h"
 #include "common/config/option_releases.h"
 #include "pd/api/audit.h"
@@ -405,11 +406,11 @@ void PolicyApi::SetRegionLabels(const steering::v1::SetRegionLabelsRequest& requ
   const auto text_of = [&](const std::string& id) {
     const auto it = std::find_if(before->begin(), before->end(),
                                  [&id](const auto& rule) { return rule.id() == id; });
-    return it == before->end() ? "" : it->ShortDebugString();
+    return it == before->end() ? "" : OneLineText(*it);
   };
   for (const std::string& id : request.deleted()) note.Add(id, text_of(id), "");
   for (const auto& rule : request.rules()) {
-    note.Add(rule.id(), text_of(rule.id()), rule.ShortDebugString());
+    note.Add(rule.id(), text_of(rule.id()), OneLineText(rule));
   }
   meta::v1::Command command;
   *command.mutable_set_region_labels()->mutable_deleted() = request.deleted();

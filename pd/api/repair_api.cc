@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "common/base/log.h"
+#include "common/base/proto_text.h"
 #include "pd/api/audit.h"
 #include "pd/schedule/replica_rebuild.h"
 #include "pd/schedule/store_loss.h"
@@ -182,7 +183,7 @@ void RepairApi::ReportCheck(const repair::v1::ReportCheckRequest& request,
     return std::move(done)(absl::OkStatus());
   }
   if (!finding->differing().empty())
-    LOG_ERROR("PD leader: replicas differ: {}", finding->ShortDebugString());
+    LOG_ERROR("PD leader: replicas differ: {}", OneLineText(*finding));
   meta::v1::Command command;
   *command.mutable_record_finding()->mutable_finding() = *finding;
   ProposeThen(store_, state, std::move(command), response->mutable_header(), std::move(done),

@@ -10,6 +10,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "common/base/bytes.h"
+#include "common/base/proto_text.h"
 #include "common/base/status_macros.h"
 #include "pd/api/audit.h"
 #include "pd/api/gc_api.h"
@@ -30,7 +31,7 @@ std::string Readable(std::string_view key, const std::string& value) {
   pdextra::ResourceGroup group;
   const bool is_group = key.find("/settings/") != std::string_view::npos &&
                         key.starts_with("resource_group/") && group.ParseFromString(value);
-  return is_group ? group.ShortDebugString() : absl::CHexEscape(value);
+  return is_group ? OneLineText(group) : absl::CHexEscape(value);
 }
 
 audit::v1::Entry DescribeEvents(const pdpb::RequestHeader& caller,

@@ -4,6 +4,7 @@
 
 #include "absl/strings/escaping.h"
 #include "common/base/bytes.h"
+#include "common/base/proto_text.h"
 #include "common/errors/errors.h"
 
 namespace flotilla::client::txn {
@@ -138,7 +139,7 @@ absl::Status ToStatus(const KeyCodec& codec, Timestamp start_ts, const kvrpcpb::
                         of(ErrorKind::kSnapshotTooOld, ""));
   }
   return errors::Refusal(fmt::format("the store refused transaction {}: ", start_ts),
-                         text.empty() ? error.ShortDebugString() : text);
+                         text.empty() ? OneLineText(error) : text);
 }
 
 }  // namespace flotilla::client::txn

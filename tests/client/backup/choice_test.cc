@@ -9,6 +9,7 @@
 
 #include "client/backup/log_writer.h"
 #include "client/toolkit/time_text.h"
+#include "common/base/proto_text.h"
 #include "tests/client/backup/log_fixture.h"
 
 namespace flotilla::backup {
@@ -184,7 +185,7 @@ TEST_F(LogTest, TheListedGapsAreTheTimesThatARestoreRefuses) {
     EXPECT_NE(Plan(time).ok(), std::ranges::any_of(gaps.erased, has_it)) << time;
   }
   files_.erase(SegmentPaths()[4]);
-  EXPECT_EQ(list().missing.at(0).ShortDebugString(), "first: 41 last: 50");
+  EXPECT_EQ(OneLineText(list().missing.at(0)), "first: 41 last: 50");
 }
 
 }  // namespace

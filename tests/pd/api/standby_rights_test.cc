@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "common/auth/state_changes.h"
+#include "common/base/proto_text.h"
 #include "common/env/random.h"
 #include "tests/pd/api/users_fixture.h"
 
@@ -62,7 +63,7 @@ TEST_F(PdUsersTest, AStandbyReachesEachStateOfItsSourceInOneRound) {
     SCOPED_TRACE(source.ShortDebugString());
     for (const auth::NamedChange& one : changes(source)) {
       ASSERT_EQ(
-          Try(api_, &AuthApi::Change, "mirror_writer: 7 change {" + one.change.DebugString() + "}"),
+          Try(api_, &AuthApi::Change, "mirror_writer: 7 change {" + OneLineText(one.change) + "}"),
           "")
           << one.text;
     }

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "common/auth/state_changes.h"
+#include "common/base/proto_text.h"
 #include "pd/api/auth_api.h"
 #include "pd/api/gc_api.h"
 #include "pd/tso/timestamp.h"
@@ -56,7 +57,7 @@ class PdUsersTest : public EtcdFixture {
   void Restore(const std::string& text) {
     const auto saved = FromText<auth::v1::State>(text);
     for (const auth::NamedChange& one : auth::ChangesToAdd(saved, *users_.directory.state())) {
-      ASSERT_EQ(Change(one.change.DebugString()), "") << one.text;
+      ASSERT_EQ(Change(OneLineText(one.change)), "") << one.text;
     }
     EXPECT_TRUE(auth::ChangesToAdd(saved, *users_.directory.state()).empty());
   }

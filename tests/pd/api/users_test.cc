@@ -7,6 +7,7 @@
 #include <set>
 
 #include "common/auth/state_changes.h"
+#include "common/base/proto_text.h"
 #include "common/env/random.h"
 #include "pd/api/auth_api.h"
 #include "pd/api/gc_api.h"
@@ -86,7 +87,7 @@ TEST_F(PdUsersTest, NothingComesBackWithAName) {
   EXPECT_TRUE(users_.Named({"bob"}, "B0B")->is_revoked);
   ASSERT_TRUE(store_.Apply(FromText<meta::v1::Command>("delete_keyspace { id: 1 }")).ok());
   api_.RunOnce();
-  EXPECT_EQ(users_.directory.state()->principals(0).ShortDebugString(), "name: \"ada\"");
+  EXPECT_EQ(OneLineText(users_.directory.state()->principals(0)), "name: \"ada\"");
   EXPECT_EQ(users_.directory.state()->head().grants(), 0);
 }
 

@@ -1,4 +1,5 @@
 // Transactional commands while leaders change, regions split and merge, and stores die.
+#include "common/base/proto_text.h"
 #include "tests/sim/scenarios/txn_cluster.h"
 
 namespace flotilla::sim {
@@ -211,7 +212,7 @@ TEST_F(TxnClusterTest, DeleteRangeIsOrderedWithTheCommitsAroundIt) {
   EXPECT_TRUE(IsOk(Await(early)));
   EXPECT_TRUE(IsOk(Await(deletion)));
   EXPECT_TRUE(IsOk(Do(Begin(Key("c")).OnePhase({Key("c")}))));
-  for (const std::string& key : {left_, Key("b")}) EXPECT_EQ(Records(key).ShortDebugString(), "");
+  for (const std::string& key : {left_, Key("b")}) EXPECT_EQ(OneLineText(Records(key)), "");
   EXPECT_EQ(Read(Key("c")), "new");
   EXPECT_EQ(Read(Key("k")), "outside");
 }

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "common/base/proto_text.h"
 #include "tests/store/kv/direct_txns.h"
 
 namespace flotilla::store {
@@ -163,7 +164,7 @@ TEST_F(TxnApiTest, AScanOfAnotherKeyspaceIsNotEmpty) {
   scan.set_version(Now());
   scan.mutable_context()->set_keyspace_id(0);
   scan.set_start_key(std::string("x\0\0\1", 4));
-  EXPECT_EQ(Ask(&TxnApi::KvScan, scan).ShortDebugString(), "") << "the end of its own keyspace";
+  EXPECT_EQ(OneLineText(Ask(&TxnApi::KvScan, scan)), "") << "the end of its own keyspace";
   scan.mutable_start_key()->append("k");
   EXPECT_THAT(Ask(&TxnApi::KvScan, scan).error().abort(), StartsWith("KeyspaceMismatch"));
 }
@@ -255,7 +256,7 @@ TEST_F(TxnApiTest, TransactionsBelowTheSafePointAreStillRolledBack) {
   ASSERT_EQ(Prewrite(PrewriteOf(locked, {"k"})).errors_size(), 0);
   Collect();
   for (int i = 0; i < 2; ++i) {
-    EXPECT_EQ(Ask(&TxnApi::KvBatchRollback, RollbackOf(locked)).ShortDebugString(), "");
+    EXPECT_EQ(OneLineText(Ask(&TxnApi::KvBatchRollback, RollbackOf(locked))), "");
   }
   EXPECT_EQ(Locks().size(), 0u);
   EXPECT_TRUE(

@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
+#include "common/base/proto_text.h"
 #include "store/operation/ingest.h"
 #include "tests/store/kv/direct_region.h"
 
@@ -37,7 +38,7 @@ class TableMakerTest : public ::testing::Test {
     const int before = region_.replicator.ingestions;
     kvrpcpb::RawBatchPutResponse response;
     region_.api->RawBatchPut(request, &response, {[](const absl::Status&) {}});
-    EXPECT_EQ(response.ShortDebugString(), "");
+    EXPECT_EQ(OneLineText(response), "");
     for (const kvrpcpb::KvPair& pair : request.pairs()) EXPECT_TRUE(Has(pair.key())) << pair.key();
     return region_.replicator.ingestions > before;
   }

@@ -4,6 +4,7 @@
 #include <functional>
 
 #include "common/base/coding.h"
+#include "common/base/proto_text.h"
 #include "store/txn/records.h"
 #include "tests/store/txn/command_runner.h"
 #include "tests/store/txn/whole_scan.h"
@@ -131,7 +132,7 @@ TEST(TxnCommandsTest, NothingCommitsAtTheMaximumTimestamp) {
   kvrpcpb::PrewriteRequest prewrite = PutOf(10, "k", "v");
   prewrite.set_try_one_pc(true);
   db.max_ts = kMaxTimestamp - 1;
-  EXPECT_EQ(db.Run(prewrite).ShortDebugString(), "");
+  EXPECT_EQ(OneLineText(db.Run(prewrite)), "");
   kvrpcpb::CommitResponse response;
   Writes writes;
   EXPECT_TRUE(absl::IsInvalidArgument(

@@ -2,6 +2,7 @@
 // would do next.
 #include <gtest/gtest.h>
 
+#include "common/base/proto_text.h"
 #include "tests/store/txn/command_runner.h"
 
 namespace flotilla::store::txn {
@@ -248,7 +249,7 @@ TEST(TxnScenario, S24_PrewrittenAsyncCommitOutlivesItsClient) {
 TEST(TxnScenario, S25_MissingSecondaryRollsBackAnAsyncCommit) {
   CommandRunner db;
   db.Must(AsAsync(PrewriteOf(10, {PutMutation("p", "1"), PutMutation("s", "2")}), {"s", "t"}));
-  EXPECT_EQ(db.Run(SecondariesOf(10, {"s", "t"})).ShortDebugString(), "");
+  EXPECT_EQ(OneLineText(db.Run(SecondariesOf(10, {"s", "t"}))), "");
   EXPECT_EQ(ConflictOf(db.Run(AsAsync(PutOf(10, "t", "3", "p")))), WriteConflict::SelfRolledBack);
   db.Must(ResolveOf(10, 0, {"p", "s", "t"}));
   EXPECT_EQ(db.Run(ScanOf(99, 9)).pairs_size(), 0);
@@ -292,9 +293,9 @@ TEST(TxnScenario, S30_RetryOfAFallbackFallsBackAgain) {
   kvrpcpb::PrewriteRequest prewrite = AsAsync(PutOf(10, "k", "v"));
   prewrite.set_try_one_pc(true);
   db.max_ts = std::nullopt;
-  EXPECT_EQ(db.Run(prewrite).ShortDebugString(), "");
+  EXPECT_EQ(OneLineText(db.Run(prewrite)), "");
   db.max_ts = 12;
-  EXPECT_EQ(db.Run(prewrite).ShortDebugString(), "");
+  EXPECT_EQ(OneLineText(db.Run(prewrite)), "");
   EXPECT_EQ(db.Locks().size(), 1);
 }
 
