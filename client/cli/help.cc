@@ -1,6 +1,7 @@
 #include "client/cli/help.h"
 
 #include <spdlog/fmt/fmt.h>
+#include <spdlog/fmt/ranges.h>
 
 #include <CLI/App.hpp>
 #include <CLI/Formatter.hpp>
@@ -10,7 +11,9 @@
 #include <vector>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
+#include "common/base/bytes.h"
 
 namespace flotilla::cli {
 namespace {
@@ -72,6 +75,20 @@ std::string Wrap(const std::string& text, size_t columns) {
 
 class PageFormatter : public CLI::Formatter {
  public:
+  // CLI11 2.5 changed its layout, and wraps our footers again.
+  std::string make_help(const CLI::App* app, std::string name,
+                        CLI::AppFormatMode mode) const override {
+    const std::string usage = make_usage(app, "");
+    const std::string footer = app->get_footer();
+    const std::string page =
+        fmt::format("{}Usage: {}{}\n{}{}{}\n", make_description(app), name,
+                    Trimmed(usage, "\n").substr(std::string_view("Usage:").size()),
+                    make_positionals(app), make_groups(app, mode), make_subcommands(app, mode));
+    return absl::StrReplaceAll(page, {{"\nOPTIONS:", "\nOptions:"},
+                                      {"\nPOSITIONALS:", "\nPositionals:"},
+                                      {"\nSUBCOMMANDS:", "\nSubcommands:"}}) +
+           (footer.empty() ? "" : footer + "\n");
+  }
   std::string make_description(const CLI::App* app) const override {
     return Wrap(app->get_description(), kColumns) + "\n";
   }
