@@ -10,8 +10,8 @@
 #include <utility>
 
 #include "absl/strings/cord.h"
+#include "common/rpc/grpc_status.h"
 #include "common/rpc/handshakes.h"
-#include "common/rpc/tls_credentials.h"
 
 namespace flotilla::rpc {
 namespace {
@@ -21,7 +21,10 @@ namespace {
 std::shared_ptr<grpc::ChannelCredentials> CredentialsOf(const ChannelOptions& options,
                                                         const tls::Material* material) {
   if (options.identity == nullptr) return grpc::InsecureChannelCredentials();
-  return material == nullptr ? nullptr : ToChannelCredentials(*material);
+  if (material == nullptr) return nullptr;
+  auto tls = grpc::SslCredentials({material->ca, material->key, material->cert});
+  if (material->token.empty()) return tls;
+  return grpc::CompositeChannelCredentials(tls, grpc::AccessTokenCredentials(material->token));
 }
 
 // So often at most gRPC looks a name up for one of its channels, and we make another one.
@@ -44,11 +47,15 @@ std::shared_ptr<grpc::Channel> Connect(const std::string& address, const Channel
     arguments.SetInt(name, static_cast<int>(std::min<int64_t>(env::Millis(duration), INT_MAX)));
   };
   arguments.SetInt(GRPC_ARG_MINIMAL_STACK, 1);
+#ifdef GRPC_ARG_ENABLE_DEADLINE_CHECKS
+  // Later releases always check them.
   arguments.SetInt(GRPC_ARG_ENABLE_DEADLINE_CHECKS, 1);
+#endif
   arguments.SetInt(GRPC_ARG_ENABLE_CHANNELZ, 0);
   arguments.SetInt(GRPC_ARG_HTTP2_BDP_PROBE, options.probes_bandwidth ? 1 : 0);
   set_millis(GRPC_ARG_KEEPALIVE_TIME_MS, options.keepalive_interval);
   set_millis(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, options.keepalive_timeout);
+  set_millis(kPingTimeoutArgument, options.keepalive_timeout);
   arguments.SetInt(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);
   set_millis(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, options.reconnect_first);
   set_millis(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, options.reconnect_max);

@@ -54,7 +54,7 @@ class PlaintextRefusal::Impl {
 
   void Serve(int socket) {
     grpc::experimental::ExternalConnectionAcceptor::NewConnectionParameters connection;
-    connection.fd = socket;
+    connection.fd = connection.listener_fd = socket;
     connections_->HandleNewConnection(&connection);
   }
 

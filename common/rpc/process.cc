@@ -16,6 +16,12 @@
 #include "common/base/log.h"
 #include "common/config/option_set.h"
 
+#ifdef FLOTILLA_GRPC_LOGS_WITH_ABSEIL
+#include "absl/log/globals.h"
+#include "absl/log/initialize.h"
+#include "absl/log/log_sink_registry.h"
+#endif
+
 namespace flotilla::rpc {
 namespace {
 
@@ -31,26 +37,37 @@ void OpenStandardFiles() {
   if (file >= 0) close(file);
 }
 
+bool IsOfHandshake(const std::string& message) { return message.starts_with("Handshake failed"); }
+
 // "Handshake failed with fatal error SSL_ERROR_SSL: error:0A000086:SSL routines::REASON."
 std::string InPlainWords(const std::string& message) {
-  constexpr std::string_view kHandshake = "Handshake failed";
   constexpr std::string_view kBeforeReason = "routines::";
   const size_t reason = message.rfind(kBeforeReason);
-  if (!message.starts_with(kHandshake) || reason == message.npos) return "gRPC: " + message;
+  if (!IsOfHandshake(message) || reason == message.npos) return "gRPC: " + message;
   std::string text = message.substr(reason + kBeforeReason.size());
   while (!text.empty() && text.back() == '.') text.pop_back();
   return "a TLS handshake failed: " + text;
 }
 
-void OnGrpcLine(gpr_log_func_args* line) {
+void OnGrpcError(const std::string& message) {
   // gRPC calls on threads of its own until the process ends.
   static auto* const filter = new GrpcLogFilter;
   static const env::SystemClock clock;
-  if (line->severity != GPR_LOG_SEVERITY_ERROR) return;
-  if (const std::optional<std::string> text = filter->Filter(line->message, clock.Now())) {
+  if (const std::optional<std::string> text = filter->Filter(message, clock.Now())) {
     LOG_WARN("{}", *text);
   }
 }
+
+#ifdef FLOTILLA_GRPC_LOGS_WITH_ABSEIL
+class GrpcLogSink final : public absl::LogSink {
+  void Send(const absl::LogEntry& entry) override {
+    const std::string message(entry.text_message());
+    if (entry.log_severity() >= absl::LogSeverity::kError || IsOfHandshake(message)) {
+      OnGrpcError(message);
+    }
+  }
+};
+#endif
 
 }  // namespace
 
@@ -111,14 +128,31 @@ size_t FitConnections(size_t wanted, size_t other_files) {
 
 std::optional<std::string> GrpcLogFilter::Filter(const std::string& message, env::Instant now) {
   const std::string text = InPlainWords(message);
+  // Later releases of gRPC add details to the reason of a failed handshake.
+  const std::string reason =
+      IsOfHandshake(message) ? text.substr(0, text.find(':', text.find(':') + 1)) : text;
   MutexLock lock(mutex_);
-  const bool is_known = windows_.contains(text);
-  env::LogWindow& window = windows_[is_known || windows_.size() < kMaxWindows ? text : "others"];
+  const bool is_known = windows_.contains(reason);
+  env::LogWindow& window = windows_[is_known || windows_.size() < kMaxWindows ? reason : "others"];
   const std::optional<size_t> count = window.OnEvent(now);
   if (!count.has_value()) return std::nullopt;
   return fmt::format("{} ({} since the last such line)", text, *count);
 }
 
-void TakeGrpcLog() { gpr_set_log_function(&OnGrpcLine); }
+void TakeGrpcLog() {
+#ifdef FLOTILLA_GRPC_LOGS_WITH_ABSEIL
+  [[maybe_unused]] static auto* const sink = [] {
+    absl::InitializeLog();
+    absl::SetStderrThreshold(absl::LogSeverityAtLeast::kFatal);
+    auto* const made = new GrpcLogSink;
+    absl::AddLogSink(made);
+    return made;
+  }();
+#else
+  gpr_set_log_function([](gpr_log_func_args* line) {
+    if (line->severity == GPR_LOG_SEVERITY_ERROR) OnGrpcError(line->message);
+  });
+#endif
+}
 
 }  // namespace flotilla::rpc

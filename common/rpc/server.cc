@@ -20,6 +20,7 @@
 #include "common/base/log.h"
 #include "common/base/status_macros.h"
 #include "common/http/server.h"
+#include "common/rpc/grpc_status.h"
 #include "common/rpc/health.h"
 #include "common/rpc/new_connections.h"
 #include "common/rpc/plaintext_refusal.h"
@@ -66,6 +67,7 @@ void SetKeepalive(const ServerOptions& options, grpc::ServerBuilder* builder) {
   builder->AddChannelArgument(GRPC_ARG_KEEPALIVE_TIME_MS, env::Millis(options.keepalive_interval));
   builder->AddChannelArgument(GRPC_ARG_KEEPALIVE_TIMEOUT_MS,
                               env::Millis(options.keepalive_timeout));
+  builder->AddChannelArgument(kPingTimeoutArgument, env::Millis(options.keepalive_timeout));
   builder->AddChannelArgument(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);
 }
 
@@ -172,7 +174,7 @@ void Server::Impl::AddUnary(const Method& method, std::unique_ptr<UnaryHandler> 
   CHECK(!descriptor.client_streaming() && !descriptor.server_streaming()) << method.name;
   CHECK(handler->NewRequest()->GetDescriptor() == descriptor.input_type()) << method.name;
   CHECK(handler->NewResponse()->GetDescriptor() == descriptor.output_type()) << method.name;
-  health_.AddService(descriptor.service()->full_name());
+  health_.AddService(std::string(descriptor.service()->full_name()));
   const int index = core_.service.Add(method.name, DynamicService::Kind::kUnary);
   const std::shared_ptr<UnaryHandler> shared = std::move(handler);
   for (Loop& on : loops_) {
@@ -185,7 +187,7 @@ void Server::Impl::AddStream(const Method& method, const StreamAcceptor& accepto
   CHECK(!running());
   const auto& descriptor = Describe(method.name);
   CHECK(descriptor.client_streaming() || descriptor.server_streaming()) << method.name;
-  health_.AddService(descriptor.service()->full_name());
+  health_.AddService(std::string(descriptor.service()->full_name()));
   const int index = core_.service.Add(method.name, DynamicService::Kind::kStream);
   for (Loop& on : loops_) {
     if (on.loop != loop_ && !method.is_thread_safe) continue;
@@ -244,6 +246,8 @@ void Server::Impl::TakeConnections() {
   const auto serve = [this](int fd) {
     grpc::experimental::ExternalConnectionAcceptor::NewConnectionParameters connection;
     connection.fd = fd;
+    // Later releases of gRPC insist on a listener, which they only show to custom handshakers.
+    connection.listener_fd = fd;
     if (const auth::Directory* const users = core_.options.users) {
       new_connections_.Add(tcp::PeerOf(fd), users->version());
     }

@@ -7,6 +7,9 @@
 
 #include <grpc/grpc.h>
 #include <grpc/grpc_security.h>
+#if __has_include(<grpc/credentials.h>)
+#include <grpc/credentials.h>
+#endif
 
 #include <utility>
 
@@ -15,31 +18,22 @@
 namespace flotilla::rpc {
 namespace {
 
-// gRPC's C++ interface has no credentials with such a callback.
-class ReloadingCredentials final : public grpc::ServerCredentials {
- public:
-  ReloadingCredentials(std::shared_ptr<const tls::Identity> identity,
-                       grpc_ssl_client_certificate_request_type request)
-      : identity_(std::move(identity)),
-        credentials_(grpc_ssl_server_credentials_create_with_options(
-            grpc_ssl_server_credentials_create_options_using_config_fetcher(request, &Fetch,
-                                                                            this))) {}
-  ~ReloadingCredentials() override { grpc_server_credentials_release(credentials_); }
+// Gives gRPC the current identity.
+class IdentityFetcher {
+ protected:
+  explicit IdentityFetcher(std::shared_ptr<const tls::Identity> identity)
+      : identity_(std::move(identity)) {}
 
-  void SetAuthMetadataProcessor(
-      const std::shared_ptr<grpc::AuthMetadataProcessor>& /*processor*/) override {
-    CHECK(false) << "CallerCheck identifies the callers";
+  grpc_server_credentials* NewCredentials(grpc_ssl_client_certificate_request_type request) {
+    return grpc_ssl_server_credentials_create_with_options(
+        grpc_ssl_server_credentials_create_options_using_config_fetcher(request, &Fetch, this));
   }
 
  private:
-  int AddPortToServer(const std::string& address, grpc_server* server) override {
-    return grpc_server_add_http2_port(server, address.c_str(), credentials_);
-  }
-
   // Called at each connection, one at a time.
   static grpc_ssl_certificate_config_reload_status Fetch(
       void* self, grpc_ssl_server_certificate_config** config) {
-    return static_cast<ReloadingCredentials*>(self)->FetchInto(config);
+    return static_cast<IdentityFetcher*>(self)->FetchInto(config);
   }
   grpc_ssl_certificate_config_reload_status FetchInto(grpc_ssl_server_certificate_config** config) {
     std::shared_ptr<const tls::Material> material = identity_->Current();
@@ -53,7 +47,34 @@ class ReloadingCredentials final : public grpc::ServerCredentials {
 
   const std::shared_ptr<const tls::Identity> identity_;
   std::shared_ptr<const tls::Material> given_;
+};
+
+// gRPC's C++ interface has no credentials with such a callback. Since release 1.64, which has this
+// header, the base class owns those of the C interface.
+class ReloadingCredentials final : private IdentityFetcher, public grpc::ServerCredentials {
+ public:
+#if __has_include(<grpc/credentials.h>)
+  ReloadingCredentials(std::shared_ptr<const tls::Identity> identity,
+                       grpc_ssl_client_certificate_request_type request)
+      : IdentityFetcher(std::move(identity)), ServerCredentials(NewCredentials(request)) {}
+#else
+  ReloadingCredentials(std::shared_ptr<const tls::Identity> identity,
+                       grpc_ssl_client_certificate_request_type request)
+      : IdentityFetcher(std::move(identity)), credentials_(NewCredentials(request)) {}
+  ~ReloadingCredentials() override { grpc_server_credentials_release(credentials_); }
+
+  void SetAuthMetadataProcessor(
+      const std::shared_ptr<grpc::AuthMetadataProcessor>& /*processor*/) override {
+    CHECK(false) << "CallerCheck identifies the callers";
+  }
+
+ private:
+  int AddPortToServer(const std::string& address, grpc_server* server) override {
+    return grpc_server_add_http2_port(server, address.c_str(), credentials_);
+  }
+
   grpc_server_credentials* const credentials_;
+#endif
 };
 
 }  // namespace
@@ -64,12 +85,6 @@ std::shared_ptr<grpc::ServerCredentials> ToServerCredentials(
       std::move(identity), needs_certificate
                                ? GRPC_SSL_REQUEST_AND_REQUIRE_CLIENT_CERTIFICATE_AND_VERIFY
                                : GRPC_SSL_REQUEST_CLIENT_CERTIFICATE_AND_VERIFY);
-}
-
-std::shared_ptr<grpc::ChannelCredentials> ToChannelCredentials(const tls::Material& material) {
-  auto tls = grpc::SslCredentials({material.ca, material.key, material.cert});
-  if (material.token.empty()) return tls;
-  return grpc::CompositeChannelCredentials(tls, grpc::AccessTokenCredentials(material.token));
 }
 
 }  // namespace flotilla::rpc

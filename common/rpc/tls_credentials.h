@@ -1,8 +1,7 @@
-// An identity in gRPC's terms. Internal to common/rpc; includes gRPC.
+// A server's identity in gRPC's terms. Internal to common/rpc; includes gRPC.
 #ifndef FLOTILLA_COMMON_RPC_TLS_CREDENTIALS_H_
 #define FLOTILLA_COMMON_RPC_TLS_CREDENTIALS_H_
 
-#include <grpcpp/security/credentials.h>
 #include <grpcpp/security/server_credentials.h>
 
 #include <memory>
@@ -11,13 +10,10 @@
 
 namespace flotilla::rpc {
 
-// For a server: each connection gets the identity as it is then. A client's certificate must be
+// Each connection gets the identity as it is then. A client's certificate must be
 // one of the authorities. The result must outlive the server.
 std::shared_ptr<grpc::ServerCredentials> ToServerCredentials(
     std::shared_ptr<const tls::Identity> identity, bool needs_certificate = true);
-
-// For a client; it takes servers whose certificate is for the host that it dials.
-std::shared_ptr<grpc::ChannelCredentials> ToChannelCredentials(const tls::Material& material);
 
 }  // namespace flotilla::rpc
 
