@@ -1,6 +1,7 @@
 #include "client/backup/mirror.h"
 
 #include <spdlog/fmt/fmt.h>
+#include <spdlog/fmt/ranges.h>
 
 #include <algorithm>
 #include <map>

@@ -1,7 +1,7 @@
 // `flotilla web`: serves the console and the HTTP API, and manages their login tokens.
 #include <spdlog/fmt/fmt.h>
 
-#include <CLI/App.hpp>
+#include <CLI/CLI.hpp>
 #include <chrono>
 #include <cstdlib>
 #include <string>

@@ -1,6 +1,7 @@
 #include "client/query/plan.h"
 
 #include <spdlog/fmt/fmt.h>
+#include <spdlog/fmt/ranges.h>
 
 #include <algorithm>
 #include <span>

@@ -1,6 +1,7 @@
 #include "client/sdk/cluster_connection.h"
 
 #include <spdlog/fmt/fmt.h>
+#include <spdlog/fmt/ranges.h>
 #include <unistd.h>
 
 #include <algorithm>

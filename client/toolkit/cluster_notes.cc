@@ -1,5 +1,6 @@
 // What `flotilla status` notes of a cluster that may be healthy: hot keys, quotas, mixed releases.
 #include <spdlog/fmt/fmt.h>
+#include <spdlog/fmt/ranges.h>
 
 #include <algorithm>
 #include <cmath>

@@ -1,6 +1,7 @@
 #include "client/toolkit/encryption_report.h"
 
 #include <spdlog/fmt/fmt.h>
+#include <spdlog/fmt/ranges.h>
 
 #include <map>
 #include <nlohmann/json.hpp>

@@ -1,6 +1,7 @@
 #include "client/toolkit/tidb_keys.h"
 
 #include <spdlog/fmt/fmt.h>
+#include <spdlog/fmt/ranges.h>
 
 #include <algorithm>
 #include <bit>

@@ -1,6 +1,7 @@
 #include "client/web/web_server.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <utility>

@@ -10,12 +10,12 @@ namespace {
 
 constexpr int kFenceField = 10'001;
 
-const std::string* FenceBytesOf(const metapb::Region& region) {
+const google::protobuf::UnknownField* FenceFieldOf(const metapb::Region& region) {
   const auto& fields = metapb::Region::GetReflection()->GetUnknownFields(region);
   for (int i = 0; i < fields.field_count(); ++i) {
     const google::protobuf::UnknownField& field = fields.field(i);
     if (field.number() == kFenceField && field.type() == field.TYPE_LENGTH_DELIMITED) {
-      return &field.length_delimited();
+      return &field;
     }
   }
   return nullptr;
@@ -27,11 +27,11 @@ std::string SourceOfMirror(uint64_t writer) {
   return std::string(kMirrorSource) + std::to_string(writer);
 }
 
-bool IsFenced(const metapb::Region& region) { return FenceBytesOf(region) != nullptr; }
+bool IsFenced(const metapb::Region& region) { return FenceFieldOf(region) != nullptr; }
 
 v1::Fence FenceOf(const metapb::Region& region) {
   v1::Fence fence;
-  if (const std::string* bytes = FenceBytesOf(region)) fence.ParseFromString(*bytes);
+  if (const auto* field = FenceFieldOf(region)) fence.ParseFromString(field->length_delimited());
   return fence;
 }
 
@@ -45,7 +45,8 @@ void SetFence(metapb::Region& region, const v1::Fence& fence) {
 
 bool FencesAllowMerge(const metapb::Region& a, const metapb::Region& b) {
   if (!IsFenced(a) || !IsFenced(b)) return IsFenced(a) == IsFenced(b);
-  return *FenceBytesOf(a) == *FenceBytesOf(b) && FenceOf(a).phase() == v1::Fence::STANDBY;
+  return FenceFieldOf(a)->length_delimited() == FenceFieldOf(b)->length_delimited() &&
+         FenceOf(a).phase() == v1::Fence::STANDBY;
 }
 
 void DropFenceIfOutside(metapb::Region& region) {

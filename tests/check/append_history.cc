@@ -1,6 +1,7 @@
 #include "tests/check/append_history.h"
 
 #include <spdlog/fmt/fmt.h>
+#include <spdlog/fmt/ranges.h>
 
 #include <algorithm>
 #include <map>

@@ -1,6 +1,7 @@
 // flotilla-sim: whole clusters under simulated faults, seed by seed. See --help and
 // docs/internals/testing.md.
 #include <spdlog/fmt/fmt.h>
+#include <spdlog/fmt/ranges.h>
 
 #include <CLI/CLI.hpp>
 #include <cstdlib>

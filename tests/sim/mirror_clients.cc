@@ -1,6 +1,7 @@
 #include "tests/sim/mirror_clients.h"
 
 #include <spdlog/fmt/fmt.h>
+#include <spdlog/fmt/ranges.h>
 
 #include <algorithm>
 #include <map>

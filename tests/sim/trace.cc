@@ -64,7 +64,7 @@ void Trace::OnRpc(std::string_view from, std::string_view to, std::string_view m
   if (text.size() > kMaxText) text = text.substr(0, kMaxText) + " ...";
   const bool failed = status != nullptr && !status->ok();
   sink_(fmt::format("  rpc {} -> {}, {}{}: {}{}", from, to,
-                    method.empty() ? message->GetDescriptor()->name() : std::string(method),
+                    method.empty() ? std::string_view(message->GetDescriptor()->name()) : method,
                     status == nullptr ? "" : " answered", failed ? status->ToString() + " " : "",
                     text));
 }

@@ -1,5 +1,6 @@
 // `flotilla cert`: a CA and a certificate for each role, for development and small clusters.
 #include <spdlog/fmt/fmt.h>
+#include <spdlog/fmt/ranges.h>
 #include <unistd.h>
 
 #include <CLI/App.hpp>

@@ -1,5 +1,6 @@
 // `flotilla encryption`: the keys of the servers' disks.
 #include <spdlog/fmt/fmt.h>
+#include <spdlog/fmt/ranges.h>
 
 #include <CLI/App.hpp>
 #include <algorithm>

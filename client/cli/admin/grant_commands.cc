@@ -1,7 +1,7 @@
 // `flotilla grant`, `flotilla revoke` and `flotilla access`: who may do what.
 #include <spdlog/fmt/fmt.h>
 
-#include <CLI/App.hpp>
+#include <CLI/CLI.hpp>
 #include <optional>
 #include <string>
 #include <utility>

@@ -1,7 +1,7 @@
 // `flotilla keyspace`: isolated sets of keys.
 #include <spdlog/fmt/fmt.h>
 
-#include <CLI/App.hpp>
+#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <map>
 #include <memory>

@@ -1,5 +1,6 @@
 // `flotilla lock`: the locks of transactions, the requests that wait for them, and resolving them.
 #include <spdlog/fmt/fmt.h>
+#include <spdlog/fmt/ranges.h>
 
 #include <CLI/App.hpp>
 #include <algorithm>

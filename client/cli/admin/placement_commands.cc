@@ -1,7 +1,7 @@
 // `flotilla placement rule`: how many replicas regions have, and where.
 #include <spdlog/fmt/fmt.h>
 
-#include <CLI/App.hpp>
+#include <CLI/CLI.hpp>
 #include <string>
 #include <utility>
 #include <vector>

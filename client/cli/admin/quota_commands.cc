@@ -1,8 +1,9 @@
 // `flotilla quota`, `flotilla keyspace usage` and `flotilla keyspace audit`: what keyspaces use,
 // and what they may.
 #include <spdlog/fmt/fmt.h>
+#include <spdlog/fmt/ranges.h>
 
-#include <CLI/App.hpp>
+#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cmath>
 #include <optional>

@@ -1,7 +1,7 @@
 // `flotilla region`: how the key space is split into regions.
 #include <spdlog/fmt/fmt.h>
 
-#include <CLI/App.hpp>
+#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <optional>
 #include <string>

@@ -1,5 +1,6 @@
 // `flotilla store can-stop`, `pd member can-stop` and `upgrade check`.
 #include <spdlog/fmt/fmt.h>
+#include <spdlog/fmt/ranges.h>
 
 #include <CLI/App.hpp>
 #include <algorithm>

@@ -1,5 +1,6 @@
 // `flotilla status`: what a cluster reports of itself, at a glance, once or again and again.
 #include <spdlog/fmt/fmt.h>
+#include <spdlog/fmt/ranges.h>
 
 #include <CLI/App.hpp>
 #include <algorithm>

@@ -3,6 +3,7 @@
 #define FLOTILLA_CLIENT_CLI_ADMIN_STORE_ARGUMENT_H_
 
 #include <spdlog/fmt/fmt.h>
+#include <spdlog/fmt/ranges.h>
 
 #include <CLI/App.hpp>
 #include <cstdint>

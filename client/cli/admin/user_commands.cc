@@ -1,5 +1,6 @@
 // `flotilla user` and `flotilla group`: who can be given rights.
 #include <spdlog/fmt/fmt.h>
+#include <spdlog/fmt/ranges.h>
 
 #include <CLI/App.hpp>
 #include <algorithm>

@@ -9,6 +9,7 @@
 #include "client/cli/option_values.h"
 #include "common/base/status_macros.h"
 #include "common/crypt/ciphers.h"
+#include "spdlog/fmt/ranges.h"
 
 namespace flotilla::cli {
 

@@ -1,6 +1,7 @@
 // `flotilla backup log` and `flotilla backup schedule`: backups that go on by themselves.
 #include <signal.h>
 #include <spdlog/fmt/fmt.h>
+#include <spdlog/fmt/ranges.h>
 #include <sys/prctl.h>
 
 #include <CLI/App.hpp>

@@ -1,5 +1,6 @@
 // `flotilla mirror` and `flotilla mirror promote`.
 #include <spdlog/fmt/fmt.h>
+#include <spdlog/fmt/ranges.h>
 
 #include <CLI/App.hpp>
 #include <algorithm>

@@ -1,7 +1,7 @@
 // `flotilla bench`: measures a cluster.
 #include <spdlog/fmt/fmt.h>
 
-#include <CLI/App.hpp>
+#include <CLI/CLI.hpp>
 #include <string>
 #include <utility>
 #include <vector>

@@ -1,8 +1,9 @@
 #include "client/cli/bench/txn_bench.h"
 
 #include <spdlog/fmt/fmt.h>
+#include <spdlog/fmt/ranges.h>
 
-#include <CLI/App.hpp>
+#include <CLI/CLI.hpp>
 #include <optional>
 #include <utility>
 #include <vector>

@@ -1,5 +1,6 @@
 // `flotilla kv delete`: keys, a range, or all keys of one kind in a keyspace.
 #include <spdlog/fmt/fmt.h>
+#include <spdlog/fmt/ranges.h>
 
 #include <CLI/App.hpp>
 #include <optional>

@@ -1,7 +1,7 @@
 // `flotilla kv dump` and `kv checksum`: what reads all pairs of a range.
 #include <spdlog/fmt/fmt.h>
 
-#include <CLI/App.hpp>
+#include <CLI/CLI.hpp>
 #include <iterator>
 #include <memory>
 #include <string>

@@ -1,6 +1,6 @@
 #include "client/cli/data/txn_arguments.h"
 
-#include <CLI/App.hpp>
+#include <CLI/CLI.hpp>
 #include <iterator>
 #include <vector>
 

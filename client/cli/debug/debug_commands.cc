@@ -1,5 +1,6 @@
 // `flotilla debug bundle` and `flotilla debug servers`.
 #include <spdlog/fmt/fmt.h>
+#include <spdlog/fmt/ranges.h>
 
 #include <CLI/App.hpp>
 #include <algorithm>

@@ -2,6 +2,7 @@
 
 #include <signal.h>
 #include <spdlog/fmt/fmt.h>
+#include <spdlog/fmt/ranges.h>
 
 #include <fstream>
 #include <iterator>

@@ -1,7 +1,8 @@
 // `flotilla up` and `flotilla down`: a whole cluster on this machine.
 #include <spdlog/fmt/fmt.h>
+#include <spdlog/fmt/ranges.h>
 
-#include <CLI/App.hpp>
+#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <filesystem>
 #include <iterator>

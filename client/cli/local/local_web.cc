@@ -1,6 +1,7 @@
 #include "client/cli/local/local_web.h"
 
 #include <spdlog/fmt/fmt.h>
+#include <spdlog/fmt/ranges.h>
 
 #include <filesystem>
 #include <fstream>

@@ -2,6 +2,7 @@
 #include "client/cli/recover/pd_recovery.h"
 
 #include <spdlog/fmt/fmt.h>
+#include <spdlog/fmt/ranges.h>
 
 #include <CLI/App.hpp>
 #include <algorithm>

@@ -1,5 +1,6 @@
 // `flotilla recover`: what to do when most replicas of some regions are permanently lost.
 #include <spdlog/fmt/fmt.h>
+#include <spdlog/fmt/ranges.h>
 
 #include <CLI/App.hpp>
 #include <algorithm>

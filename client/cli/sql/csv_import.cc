@@ -1,6 +1,7 @@
 #include "client/cli/sql/csv_import.h"
 
 #include <spdlog/fmt/fmt.h>
+#include <spdlog/fmt/ranges.h>
 
 #include <algorithm>
 #include <fstream>

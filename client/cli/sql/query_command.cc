@@ -1,7 +1,7 @@
 // `flotilla query`: filters and aggregates keys in the stores.
 #include <spdlog/fmt/fmt.h>
 
-#include <CLI/App.hpp>
+#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <nlohmann/json.hpp>
 #include <string>

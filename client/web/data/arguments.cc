@@ -1,6 +1,7 @@
 #include "client/web/data/arguments.h"
 
 #include <spdlog/fmt/fmt.h>
+#include <spdlog/fmt/ranges.h>
 
 #include <algorithm>
 #include <charconv>

@@ -1,6 +1,7 @@
 #include "store/tidb/expr/expression.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <utility>

@@ -263,8 +263,8 @@ void ColumnStatistics::Write(tipb::AnalyzeColumnsResp* response) {
     collector.set_count(rows_);
     for (auto& [weight, sample] : row_samples_.entries()) {
       // It is written as if it had been parsed.
-      *collector.mutable_unknown_fields()->AddLengthDelimited(
-          tipb::RowSampleCollector::kSamplesFieldNumber) = std::move(sample);
+      collector.mutable_unknown_fields()->AddLengthDelimited(
+          tipb::RowSampleCollector::kSamplesFieldNumber, std::exchange(sample, {}));
     }
     for (size_t i = 0; i < summaries_.size(); ++i) {
       const Summary* summary = &summaries_[i];

@@ -79,7 +79,7 @@ absl::Status CheckKnownFields(const google::protobuf::Message& message) {
     const FieldDescriptor* const named = type.FindFieldByNumber(field.number());
     return NotSupported(named == nullptr
                             ? absl::StrCat("field ", field.number(), " of tipb.", type.name())
-                            : "this value of " + named->full_name());
+                            : absl::StrCat("this value of ", named->full_name()));
   }
   for (int i = 0; i < type.field_count(); ++i) {
     const FieldDescriptor* const field = type.field(i);

@@ -291,7 +291,7 @@ std::optional<absl::TimeZone> ZoneOf(const tipb::DAGRequest& message, const Plan
 
 absl::StatusOr<std::unique_ptr<Plan>> MakeSelect(const PlanRequest& request) {
   google::protobuf::Arena arena;
-  auto& message = *google::protobuf::Arena::CreateMessage<tipb::DAGRequest>(&arena);
+  auto& message = *tipb::DAGRequest::default_instance().New(&arena);
   RETURN_IF_ERROR(ParseMessage(request.data, message));
   if (message.sql_mode() != 0) return NotSupported("sql_mode in a plan");
   ASSIGN_OR_RETURN(Layout layout, LayoutOfScan(message));

@@ -49,7 +49,10 @@ TEST(WebServerTest, PathsAndQueriesAreDecodedToBytes) {
     EXPECT_EQ(server.Send("GET", path).ErrorCode(), "NOT_FOUND") << path;
   }
   for (const char* path : {"/a/1/b/%", "/a/1/b/%4", "/a/1/b/%4g", "/a/1/b/%-1", "/a/1/b/?q=50%"}) {
-    EXPECT_THAT(server.Send("GET", path).ErrorMessage(), HasSubstr("%25")) << path;
+    // Later releases of cpp-httplib would escape the query.
+    rpc::RawConnection raw(server.port());
+    ASSERT_TRUE(raw.Send("GET " + std::string(path) + " HTTP/1.0\r\n\r\n"));
+    EXPECT_THAT(raw.ReceiveAll(), ::testing::AllOf(HasSubstr(" 400 "), HasSubstr("%25"))) << path;
   }
   EXPECT_EQ(server.Send("PUT", "/api/session").Header("allow"), "GET, POST, DELETE");
 }

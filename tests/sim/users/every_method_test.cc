@@ -140,7 +140,7 @@ TEST_F(EveryMethodTest, AStoreServesEveryMethodOfTheProtocol) {
   const auto& service =
       *tikvpb::BatchCommandsRequest::descriptor()->file()->FindServiceByName("Tikv");
   for (int i = 0; i < service.method_count(); ++i) {
-    const std::string name = "tikvpb.Tikv/" + service.method(i)->name();
+    const std::string name = "tikvpb.Tikv/" + std::string(service.method(i)->name());
     EXPECT_TRUE(node(0).server().FindUnary(name) || node(0).server().FindStream(name)) << name;
   }
 }
@@ -181,7 +181,7 @@ TEST_F(EveryMethodTest, AStoreChecksEachKeyOfEachCommandInABatch) {
   for (int i = 0; i < commands.field_count(); ++i) {
     tikvpb::BatchCommandsRequest::Request command;
     Message& body = *command.GetReflection()->MutableMessage(&command, commands.field(i));
-    TryEachField(body, commands.field(i)->name(), [&](const Message& request) {
+    TryEachField(body, std::string(commands.field(i)->name()), [&](const Message& request) {
       body.CopyFrom(request);
       batch::v1::BatchCommandsFrame frame;
       frame.add_requests(command.SerializeAsString());
@@ -240,7 +240,9 @@ TEST_F(EveryMethodTest, AReverseScanHasItsBoundsChecked) {
 }
 
 TEST_F(EveryMethodTest, NoAnswerOfPdHasAKeyOfAnotherKeyspace) {
+#if GOOGLE_PROTOBUF_VERSION < 4022000
   const google::protobuf::LogSilencer about_unknown_fields;
+#endif
   const SimServer& server = cluster_->PdLeader()->server();
   const uint64_t cluster_id = cluster_->clients().front()->pd().cluster_id().value();
   const auto methods_that_tell = [&](const char* user) {

@@ -80,7 +80,7 @@ class UsersClusterTest : public TxnClusterTest {
     if (key.empty()) key = FirstKeyOf(request);
     StoreNode& leader = Leader(key);
     Address(leader, key, *request.mutable_context());
-    const std::string& type = Request::descriptor()->name();
+    const std::string type(Request::descriptor()->name());
     const std::string name = type.substr(0, type.rfind("Request"));
     ResponseTo<Request> response;
     CHECK_OK(CallAs(user, leader.server(),

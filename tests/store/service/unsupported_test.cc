@@ -84,7 +84,7 @@ class UnsupportedTest : public ::testing::Test {
     google::protobuf::UnknownFieldSet fields;
     EXPECT_TRUE(fields.ParseFromString(message));
     const bool is_there = fields.field_count() == 1 && fields.field(0).number() == number;
-    return is_there ? fields.field(0).length_delimited() : "(no such field)";
+    return is_there ? std::string(fields.field(0).length_delimited()) : "(no such field)";
   }
 
   DirectRegion region_{ApiVersion::kV1};
@@ -98,7 +98,7 @@ class UnsupportedTest : public ::testing::Test {
 TEST_F(UnsupportedTest, UnaryCallsAreAnsweredWithTheirReason) {
   const auto* const service = tikvextra::Request::descriptor()->file()->service(0);
   for (int i = 0; i < service->method_count(); ++i) {
-    const std::string& name = service->method(i)->name();
+    const std::string name(service->method(i)->name());
     if (name == "GetLockWaitInfo") continue;  // It is served.
     // It keeps all fields as unknown ones.
     const auto answer = Ask<tikvextra::Acknowledgement>(name);

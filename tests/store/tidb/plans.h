@@ -3,6 +3,7 @@
 #define FLOTILLA_TESTS_STORE_TIDB_PLANS_H_
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <cstdint>
 #include <map>

@@ -86,7 +86,7 @@ class RandomHistory {
     if (!error.abort().empty()) seen_->insert(error.abort());
     std::vector<const google::protobuf::FieldDescriptor*> fields;
     kvrpcpb::KeyError::GetReflection()->ListFields(error, &fields);
-    for (const auto* field : fields) seen_->insert(field->name());
+    for (const auto* field : fields) seen_->emplace(field->name());
   }
 
   template <typename Response>
