@@ -1,6 +1,5 @@
 # Every library comes from Debian by package; deploy/packages lists the package names. RocksDB is built from
 # its source package.
-find_package(PkgConfig REQUIRED)
 
 # Sets `result` to the words that pkg-config prints for the further arguments. This is for packages that require abseil.
 # On Debian 13, pkg-config takes a second to walk abseil's dependencies, and pkg_check_modules calls it about 20 times.
@@ -10,28 +9,24 @@ function(flotilla_pkg_config result)
   set(${result} ${output} PARENT_SCOPE)
 endfunction()
 
-# gRPC's package would call pkg_check_modules for RE2, unless this target exists. TiDB's expressions use it too.
-flotilla_pkg_config(re2_compile_flags --cflags re2)
-flotilla_pkg_config(re2_link_flags --libs re2)
-list(FILTER re2_compile_flags EXCLUDE REGEX "^-std=")
-add_library(re2::re2 INTERFACE IMPORTED)
-set_target_properties(re2::re2 PROPERTIES INTERFACE_COMPILE_OPTIONS "${re2_compile_flags}"
-  INTERFACE_LINK_LIBRARIES "${re2_link_flags}")
-set(re2_FOUND TRUE)
+if(FLOTILLA_HIDE_DEPENDENCIES)
+  find_package(PkgConfig REQUIRED)
+  # gRPC's package would call pkg_check_modules for RE2, unless this target exists. TiDB's expressions use it too.
+  flotilla_pkg_config(re2_compile_flags --cflags re2)
+  flotilla_pkg_config(re2_link_flags --libs re2)
+  list(FILTER re2_compile_flags EXCLUDE REGEX "^-std=")
+  add_library(re2::re2 INTERFACE IMPORTED)
+  set_target_properties(re2::re2 PROPERTIES INTERFACE_COMPILE_OPTIONS "${re2_compile_flags}"
+    INTERFACE_LINK_LIBRARIES "${re2_link_flags}")
+  set(re2_FOUND TRUE)
+endif()
 
-find_package(Threads REQUIRED)
-find_package(absl CONFIG REQUIRED)
-find_package(Protobuf REQUIRED)
-find_package(gRPC CONFIG REQUIRED)
-find_package(OpenSSL 3 REQUIRED)
-find_package(ZLIB REQUIRED)
-find_package(prometheus-cpp CONFIG REQUIRED COMPONENTS core pull)
-find_package(spdlog CONFIG REQUIRED)
-find_package(CLI11 CONFIG REQUIRED)
-find_package(nlohmann_json CONFIG REQUIRED)
-pkg_check_modules(xxhash REQUIRED IMPORTED_TARGET libxxhash)
-pkg_check_modules(tomlplusplus REQUIRED IMPORTED_TARGET tomlplusplus)
+include(FlotillaSdkDependencies)
 if(NOT FLOTILLA_SDK_ONLY)
+  find_package(ZLIB REQUIRED)
+  find_package(CLI11 CONFIG REQUIRED)
+  find_package(nlohmann_json CONFIG REQUIRED)
+  pkg_check_modules(tomlplusplus REQUIRED IMPORTED_TARGET tomlplusplus)
   include(FlotillaRocksDb)
   find_package(mimalloc CONFIG REQUIRED)
   # The public protocol reports deadlocks with this hash of a key.

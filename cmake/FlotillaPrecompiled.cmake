@@ -1,6 +1,6 @@
 # With clang, the headers that most files include are parsed only once; GCC gains too little from that. CMake's own
 # precompiled headers contain absolute paths, so that no checkout could use what another one compiled.
-if(NOT CMAKE_CXX_COMPILER_ID STREQUAL "Clang" OR NOT FLOTILLA_PRECOMPILE)
+if(NOT CMAKE_CXX_COMPILER_ID STREQUAL "Clang" OR NOT FLOTILLA_PRECOMPILE OR NOT FLOTILLA_HIDE_DEPENDENCIES)
   return()
 endif()
 

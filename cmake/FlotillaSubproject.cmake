@@ -1,4 +1,4 @@
-# Flotilla as a part of another project, by add_subdirectory or FetchContent: provides Flotilla::client.
+# Provides Flotilla::client with hidden dependencies to another project, by add_subdirectory or FetchContent.
 #
 # The client is built in a build folder of its own, by a CMake of its own. So the project's options, flags, targets
 # and dependencies, which may be other versions of ours, do not reach it, and ours do not reach the project.
@@ -26,8 +26,9 @@ message(STATUS "Flotilla: configuring the client library in ${build_dir}")
 execute_process(COMMAND ${isolated} ${CMAKE_COMMAND} -S ${CMAKE_CURRENT_SOURCE_DIR} -B ${build_dir} -G Ninja ${settings}
   RESULT_VARIABLE result OUTPUT_VARIABLE output ERROR_VARIABLE output)
 if(NOT result EQUAL 0)
-  message(FATAL_ERROR "Flotilla: the client library cannot be configured. Its build needs the packages that "
-    "${CMAKE_CURRENT_SOURCE_DIR}/deploy/install-packages installs (Debian 12 and 13).\n${output}")
+  message(FATAL_ERROR "Flotilla: the client library cannot be configured. On Debian 12 or 13, run "
+    "`${CMAKE_CURRENT_SOURCE_DIR}/deploy/install-packages sdk`. To build it with your own gRPC and other dependencies "
+    "instead, set FLOTILLA_HIDE_DEPENDENCIES to OFF.\n${output}")
 endif()
 
 include(${build_dir}/sdk/FlotillaBuilt.cmake)

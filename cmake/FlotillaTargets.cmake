@@ -4,10 +4,13 @@
 if(TARGET Flotilla::client)
   return()
 endif()
+if(NOT DEFINED Flotilla_ABSEIL)
+  set(Flotilla_ABSEIL absl::status absl::statusor absl::any_invocable absl::cord)
+endif()
 
 add_library(Flotilla::client_static STATIC IMPORTED ${Flotilla_SCOPE})
 set_target_properties(Flotilla::client_static PROPERTIES
-  IMPORTED_LOCATION ${Flotilla_LIBRARY_DIR}/libflotilla_client.a
+  IMPORTED_LOCATION "${Flotilla_LIBRARY_DIR}/libflotilla_client.a"
   IMPORTED_LINK_INTERFACE_LANGUAGES CXX
   INTERFACE_LINK_LIBRARIES "${Flotilla_LINK_FLAGS};-pthread;-ldl")
 
@@ -23,6 +26,6 @@ add_library(Flotilla::client INTERFACE IMPORTED ${Flotilla_SCOPE})
 set_target_properties(Flotilla::client PROPERTIES
   INTERFACE_INCLUDE_DIRECTORIES ${Flotilla_INCLUDE_DIR}
   INTERFACE_COMPILE_FEATURES cxx_std_20
-  INTERFACE_LINK_LIBRARIES "absl::status;absl::statusor;absl::any_invocable;absl::cord;\
+  INTERFACE_LINK_LIBRARIES "${Flotilla_ABSEIL};\
 $<$<STREQUAL:${flotilla_type},EXECUTABLE>:Flotilla::client_static>;\
 $<$<IN_LIST:${flotilla_type},SHARED_LIBRARY;MODULE_LIBRARY>:Flotilla::client_shared>")

@@ -6,6 +6,6 @@ ARG ARCH
 COPY packages install-packages /deploy/
 RUN if [ -n "$ARCH" ]; then \
     dpkg --add-architecture "$ARCH" \
-    && sed -E -i "/libclang|wasm|libcli11|nlohmann/! s/^build (lib\S+|prometheus-cpp|zlib1g)-dev$/&:$ARCH/" /deploy/packages; \
+    && sed -E -i "/libclang|wasm|libcli11|nlohmann/! s/^(sdk|build) (lib\S+|prometheus-cpp|zlib1g)-dev$/&:$ARCH/" /deploy/packages; \
   fi \
   && /deploy/install-packages $PACKAGE_GROUPS

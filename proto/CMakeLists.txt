@@ -5,6 +5,8 @@
 file(GLOB_RECURSE protos CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *.proto)
 set(generated_dir ${CMAKE_CURRENT_BINARY_DIR}/generated)
 set(generated_sources)
+set(of_servers "^tidb/|/(import_sstpb|resource_manager|diagnosticspb|meta_storagepb|global_config|pd_extra|tikv_extra|\
+raft|snapshot|backup|backup_manifest|founding)$")
 foreach(proto ${protos})
   string(REGEX REPLACE "\\.proto$" "" stem ${proto})
   set(outputs ${generated_dir}/${stem}.pb.cc ${generated_dir}/${stem}.pb.h)
@@ -16,6 +18,10 @@ foreach(proto ${protos})
     WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}
     COMMENT "protoc ${proto}"
     VERBATIM)
+  list(APPEND all_outputs ${outputs})
+  if(FLOTILLA_SDK_ONLY AND stem MATCHES "${of_servers}")
+    continue()
+  endif()
   list(APPEND generated_sources ${outputs})
   # One unit for each folder. These two are the only names that generated files have in common.
   cmake_path(GET stem PARENT_PATH folder)
@@ -30,7 +36,8 @@ foreach(proto ${protos})
 ")
 endforeach()
 set(units)
-if(FLOTILLA_UNITY)
+# Later releases generate further names that clash, and other ones in each release.
+if(FLOTILLA_UNITY AND Protobuf_VERSION MATCHES "^3\\.21\\.")
   set_source_files_properties(${generated_sources} PROPERTIES HEADER_FILE_ONLY ON)
   list(REMOVE_DUPLICATES folders)
   foreach(folder IN LISTS folders)
@@ -39,9 +46,10 @@ if(FLOTILLA_UNITY)
 endif()
 
 # For tests/analyze/run, which reads the headers and compiles nothing.
-add_custom_target(flotilla_proto_generated DEPENDS ${generated_sources})
+add_custom_target(flotilla_proto_generated DEPENDS ${all_outputs})
 
 add_library(flotilla_proto STATIC ${generated_sources} ${units})
+add_dependencies(flotilla_proto flotilla_proto_generated)
 target_include_directories(flotilla_proto SYSTEM PUBLIC ${generated_dir})
 target_link_libraries(flotilla_proto PUBLIC protobuf::libprotobuf)
 target_compile_options(flotilla_proto PRIVATE -g0)
