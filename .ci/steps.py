@@ -111,9 +111,11 @@ LONG = [
          needs_build=True),
     Step("toolchains", "the fast tests with GCC; the README's commands, the package and moved data on Debian 13",
          "tests/compose/toolchains", f"{TOOLCHAIN} {DOCKER} tests/compose/debian13_test.py", needs_build=True),
+    Step("current-libraries", "the fast tests with a current gRPC and Protobuf; applications with their own dependencies",
+         "tests/compose/current-libraries", f"{TOOLCHAIN} {DOCKER} common/rpc tests/client/package"),
     Step("other-systems", "the archive on a bare system and on Debian 13; the README's commands in a container",
          "tests/compose/run archive_test", f"{TOOLCHAIN} {DOCKER} tests/compose/archive_test.py deploy/make-archive "
-         "deploy/quickstart deploy/export-programs deploy/in-container deploy/build.Dockerfile", needs_build=True),
+         "deploy/archive deploy/quickstart deploy/export-programs deploy/in-container deploy/build.Dockerfile", needs_build=True),
     Step("arm64", "cross-compiled unit tests and a cluster under qemu; data and backups move between architectures",
          "tests/arm64/run", f"{TOOLCHAIN} tests/arm64 deploy/in-container deploy/build.Dockerfile", needs_build=True),
 ]
