@@ -24,6 +24,16 @@ install(DIRECTORY deploy/monitoring/grafana/dashboards
   DESTINATION share/flotilla/monitoring/grafana COMPONENT manual EXCLUDE_FROM_ALL)
 install(CODE "execute_process(COMMAND_ERROR_IS_FATAL ANY COMMAND \"${PROJECT_SOURCE_DIR}/deploy/debian/make-manuals\"
   \"$<TARGET_FILE_DIR:flotilla>\" \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}/share\")" COMPONENT manual EXCLUDE_FROM_ALL)
+install(CODE "set(ENV{OUTPUT} \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}/share/doc/libflotilla-dev\")
+  set(ENV{VERSION} ${PROJECT_VERSION})
+  file(MAKE_DIRECTORY \"\$ENV{OUTPUT}\")
+  execute_process(COMMAND_ERROR_IS_FATAL ANY COMMAND doxygen WORKING_DIRECTORY \"${PROJECT_SOURCE_DIR}/client/sdk\")"
+  COMPONENT sdk_dev EXCLUDE_FROM_ALL)
+
+# For deploy/make-archive. The C++ runtime needs this library, which therefore must not need the runtime.
+add_library(flotilla_older_glibc SHARED EXCLUDE_FROM_ALL deploy/archive/older_glibc.cc)
+target_compile_options(flotilla_older_glibc PRIVATE -fno-exceptions)
+target_link_options(flotilla_older_glibc PRIVATE -Wl,--as-needed)
 
 set(CPACK_GENERATOR DEB)
 set(CPACK_PACKAGE_NAME flotilla)

@@ -94,6 +94,27 @@ class ArchiveTest(unittest.TestCase):
         run(engine.ROOT / "tests/compose/need-image", "debian:trixie-slim", "base-image")
         self.follow_tutorial("debian:trixie-slim")
 
+    def test_it_needs_nothing_after_glibc_2_34(self):
+        files = [*self.top.glob("bin/*"), *self.top.glob("lib/**/*.so*")]
+        needs = "".join(run("readelf", "--version-info", file).partition("Version needs")[2] for file in files)
+        self.assertEqual(max(map(int, re.findall(r"GLIBC_2\.(\d+)", needs))), 34)
+        self.assertNotIn("GLIBC_ABI", needs)
+        # This glibc has the functions that the archive supplies, so they are put first. Asking for help throws an exception.
+        traced = run(self.top / "bin/flotilla", "kv", "--help",
+                     env={"LD_PRELOAD": self.top / "lib/libflotilla_older_glibc.so", "LD_DEBUG": "bindings"})
+        self.assertRegex(traced, r"to \S*older_glibc.so \S* normal symbol `_dl_find_object")
+        self.assertIn("Usage", traced)
+
+    def test_the_client_library_serves_programs_and_plugins_on_debian_13(self):
+        run(engine.ROOT / "tests/compose/need-image", "debian:trixie-slim", "base-image")
+        cluster = self.enterContext(harness.Cluster(programs=self.top / "bin"))
+        run("docker", "run", "--rm", "--network", "host", "--volume", f"{self.top}:/opt/flotilla:ro",
+            "--volume", f"{engine.ROOT}/tests/client/package/installed:/source:ro", "debian:trixie-slim", "sh", "-ec",
+            "apt-get update; apt-get install -y --no-install-recommends g++ cmake make; cd /tmp;"
+            "cmake /source -DCMAKE_PREFIX_PATH=/opt/flotilla; make -j2 watch plugin host;"
+            "./watch $0; ./host ./libplugin.so $0", cluster.pd)
+        self.assertIn("LeaseLock", (self.top / "share/doc/flotilla/sdk/reference/annotated.html").read_text())
+
     def test_it_has_the_licences_and_an_extension_that_loads(self):
         licences = self.top / "share/doc/flotilla/licences"
         packages = {line.split()[0] for line in (licences / "SOURCES").read_text().splitlines()}

@@ -4,7 +4,7 @@ import re
 from source import Problem
 
 FLOORS = [
-    ("proto", 0), ("common/base", 0), ("common/allocator", 0),
+    ("proto", 0), ("common/base", 0), ("common/allocator", 0), ("deploy/archive", 0),
     ("common/env", 1), ("common/config", 1), ("common/metrics", 1), ("common/raft", 1),
     ("common/backup", 1),
     ("common/net", 2), ("common/crypt", 2), ("common/errors", 2), ("common/disk", 2), ("common/tls", 2),
