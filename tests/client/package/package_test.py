@@ -159,6 +159,26 @@ class InstalledTest(unittest.TestCase):
         self.assertEqual(names, shown)
 
 
+class ReleasesTest(unittest.TestCase):
+    def test_the_examples_of_each_release_work_when_compiled_again_and_with_their_old_headers(self):
+        library = next(PREFIX.glob("lib/**/libflotilla_client.so"))
+        absl = run("pkg-config", "--libs", "absl_statusor", "absl_cord").split()
+        for line in (ROOT / "tests/upgrade/releases.tsv").read_text().splitlines()[1:]:
+            release, commit, _ = line.split()
+            with self.subTest(release):
+                source = WORK / release
+                source.mkdir()
+                run("sh", "-ec", 'git -C "$0" archive "$1" client | tar -x', ROOT, commit, cwd=source)
+                self.assertIn("visits: ", run(build(source / "client/example") / "flotilla_example", CLUSTER.pd))
+                if release == "0.1.0":
+                    continue  # It had no shared library.
+                for example in "example", "bank":
+                    run("g++", "-std=c++20", "-I", source / "client/sdk/include", source / f"client/example/{example}.cc", "-o",
+                        source / example, *FLAGS.split(), library, f"-Wl,-rpath,{library.parent}", *absl)
+                    self.assertIn("libflotilla_client.so.1]", run("readelf", "--dynamic", source / example))
+                    run(source / example, CLUSTER.pd)
+
+
 class OwnLibrariesTest(unittest.TestCase):
     def test_other_versions_beside_it(self):
         make_other_abseil(WORK / "abseil")
