@@ -10,12 +10,13 @@ ARG DEBIAN=bookworm
 FROM debian:${DEBIAN}-slim AS base
 COPY deploy/packages deploy/install-packages /deploy/
 RUN /deploy/install-packages library && rm -rf /var/cache/apt/* /var/lib/apt/lists/*
-COPY deploy/compose/flotilla-ready deploy/compose/flotilla-scaled-store /usr/local/bin/
+COPY deploy/compose/flotilla-alone deploy/compose/flotilla-ready deploy/compose/flotilla-scaled-store /usr/local/bin/
 # A fixed id, because the volumes outlive the image.
 RUN useradd --uid 10001 --user-group --no-create-home --home-dir /var/lib/flotilla --shell /usr/sbin/nologin flotilla
 WORKDIR /var/lib/flotilla
 HEALTHCHECK --interval=5s --timeout=3s --start-period=60s CMD ["flotilla-ready"]
-CMD ["flotilla", "--help"]
+EXPOSE 2379
+CMD ["flotilla-alone"]
 
 FROM base AS installed
 COPY build/flotilla_*.deb /tmp/flotilla.deb
@@ -26,7 +27,8 @@ FROM scratch AS from-package
 COPY --from=installed / /
 WORKDIR /var/lib/flotilla
 HEALTHCHECK --interval=5s --timeout=3s --start-period=60s CMD ["flotilla-ready"]
-CMD ["flotilla", "--help"]
+EXPOSE 2379
+CMD ["flotilla-alone"]
 USER flotilla
 
 FROM debian:${DEBIAN}-slim AS build

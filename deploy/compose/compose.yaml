@@ -7,11 +7,8 @@
 
 x-server: &server
   image: ${FLOTILLA_IMAGE}
-  build:
-    context: ../..
-    dockerfile: deploy/compose/Dockerfile
-    target: from-${FLOTILLA_FROM}
-    args: {DEBIAN: "${FLOTILLA_DEBIAN:-bookworm}"}
+  # The service pd1 builds it. Services that build the same tag at once get in each other's way.
+  pull_policy: never
   # For `docker compose exec pd1 flotilla status`, and for the stores.
   environment: &environment
     FLOTILLA_PD: pd1:2379,pd2:2379,pd3:2379
@@ -38,6 +35,12 @@ services:
   pd1:
     <<: *pd
     hostname: pd1
+    pull_policy: if_not_present
+    build:
+      context: ../..
+      dockerfile: deploy/compose/Dockerfile
+      target: from-${FLOTILLA_FROM}
+      args: {DEBIAN: "${FLOTILLA_DEBIAN:-bookworm}"}
     networks: {default: {ipv4_address: "${FLOTILLA_NET}.11"}}
     volumes: ["pd1:/var/lib/flotilla"]
     ports: ["127.0.0.1:${FLOTILLA_PD_PORT}:2379"]

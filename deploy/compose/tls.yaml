@@ -23,11 +23,7 @@ services:
   # running servers reload them. The CA key belongs to root, and no server runs as root.
   certs:
     image: ${FLOTILLA_IMAGE}
-    build:
-      context: ../..
-      dockerfile: deploy/compose/Dockerfile
-      target: from-${FLOTILLA_FROM}
-      args: {DEBIAN: "${FLOTILLA_DEBIAN:-bookworm}"}
+    pull_policy: never
     hostname: certs
     # It needs no network, and must not take an address there that a store had.
     network_mode: none
