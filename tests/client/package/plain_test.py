@@ -56,6 +56,9 @@ def setUpModule():
     shutil.rmtree(WORK, ignore_errors=True)
     for source in DEPENDENCIES:
         make_prefix(source)
+    # Debian removes this from Protobuf's package.
+    with next(WORK.glob("protobuf/lib/**/protobuf-config.cmake")).open("a") as config:
+        config.write(f"set_property(TARGET protobuf::libprotobuf PROPERTY INTERFACE_INCLUDE_DIRECTORIES {WORK}/protobuf/include)\n")
 
 
 class PlainTest(unittest.TestCase):
