@@ -52,7 +52,10 @@ class NewcomerTest(unittest.TestCase):
     def test_one_container_is_a_healthy_cluster_on_any_port(self):
         port = self.enterContext(harness.Ports()).base
         container = self.start("--publish", f"127.0.0.1:{port}:2379", IMAGE)
-        await_that("it is healthy", lambda: inspect(container)["State"]["Health"]["Status"] == "healthy")
+
+        def await_healthy():
+            await_that("it is healthy", lambda: inspect(container)["State"]["Health"]["Status"] == "healthy")
+        await_healthy()
         self.assertIn("It has no TLS", run("docker", "logs", container))
         inside = self.desktop(f"127.0.0.1:{port}")
         self.assertEqual(inside("/opt/examples/flotilla_job_queue", 50).splitlines()[-1], "50 jobs are done")
@@ -60,9 +63,10 @@ class NewcomerTest(unittest.TestCase):
         inside("flotilla", "kv", "put", "kept", "yes")
         run("docker", "stop", container)
         self.assertEqual(inspect(container)["State"]["ExitCode"], 0)
-        # The first one takes its address.
+        # Another container takes its address.
         self.start(DESKTOP, "sleep", "infinity")
         run("docker", "start", container)
+        await_healthy()
         self.assertEqual(inside("flotilla", "kv", "get", "kept").splitlines()[-1], "yes")
 
     def start_compose(self):
@@ -92,7 +96,7 @@ class NewcomerTest(unittest.TestCase):
         await_that("there are five stores", lambda: len(ask("store", "list")["stores"]) == 5)
 
         def holders():
-            return {peer["store_id"] for peer in ask("region", "show", half)["peers"]}
+            return {peer["store"] for peer in ask("region", "show", half)["peers"]}
         target = max({store["id"] for store in ask("store", "list")["stores"]} - holders())
         inside("flotilla", "region", "move", half, "--from", min(holders()), "--to", target)
         self.assertIn(target, holders())

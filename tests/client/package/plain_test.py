@@ -58,7 +58,7 @@ def setUpModule():
         make_prefix(source)
     # Debian removes this from Protobuf's package.
     with next(WORK.glob("protobuf/lib/**/protobuf-config.cmake")).open("a") as config:
-        config.write(f"set_property(TARGET protobuf::libprotobuf PROPERTY INTERFACE_INCLUDE_DIRECTORIES {WORK}/protobuf/include)\n")
+        config.write(f"target_include_directories(protobuf::libprotobuf INTERFACE {WORK}/protobuf/include)\n")
 
 
 class PlainTest(unittest.TestCase):
