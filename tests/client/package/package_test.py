@@ -146,6 +146,12 @@ class InstalledTest(unittest.TestCase):
         run("g++", "-std=c++20", ROOT / "client/example/example.cc", "-o", program, *FLAGS.split(), *flags)
         self.assertIn("visits: ", run(program, CLUSTER.pd))
 
+    def test_gcc_compiles_all_headers(self):
+        headers = sorted((PREFIX / "include").glob("flotilla/client/**/*.h"))
+        self.assertGreater(len(headers), 30)
+        run("g++", "-std=c++20", "-fsyntax-only", "-Wall", "-Werror", "-I", PREFIX / "include", "-x", "c++", "-",
+            input="".join(f'#include "{header}"\n' for header in headers))
+
     def test_only_its_own_functions_are_visible(self):
         library = next(PREFIX.glob("lib/**/libflotilla_client.so"))
         archive = next(PREFIX.glob("lib/**/libflotilla_client.a"))

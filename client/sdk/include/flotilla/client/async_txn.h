@@ -9,6 +9,7 @@
 //
 // async_call.h says on which thread a coroutine resumes. After a stop request, calls end with
 // Cancelled and the transaction is rolled back, unless its commit has begun: that is Undetermined.
+// If it was waiting for a lock, its other locks stay for up to a second.
 #ifndef FLOTILLA_CLIENT_ASYNC_TXN_H_
 #define FLOTILLA_CLIENT_ASYNC_TXN_H_
 
@@ -128,7 +129,8 @@ class AsyncTxnClient {
       }
       if (!IsRetryable(status)) {
         // After a stop, the end of `txn` rolls it back instead.
-        (co_await view.Rollback()).IgnoreError();
+        const absl::Status rolled_back = co_await view.Rollback();
+        rolled_back.IgnoreError();
         co_return status;
       }
       txn = co_await view.Retry();
