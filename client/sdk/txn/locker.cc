@@ -26,6 +26,7 @@ class Locker final : public TxnFanout<&methods::kKvPessimisticLock> {
         reads_values_(plan.reads_values),
         is_first_(plan.is_first),
         may_skip_(plan.may_skip),
+        is_abandoned_(plan.is_abandoned),
         patience_(plan.patience()),
         callback_(std::move(callback)),
         taken_(key_count()) {}
@@ -134,6 +135,9 @@ class Locker final : public TxnFanout<&methods::kKvPessimisticLock> {
   }
 
   void OnLocked(Part& part, const kvrpcpb::LockInfo& lock) {
+    if (is_abandoned_ != nullptr && is_abandoned_->load()) {
+      return part.Done(absl::CancelledError("the transaction was destroyed while it waited"));
+    }
     Services* const shared = &services();
     locked_key_ = part.begin();
     if (is_probing_) {
@@ -183,6 +187,7 @@ class Locker final : public TxnFanout<&methods::kKvPessimisticLock> {
   const bool reads_values_;
   const bool is_first_;
   const bool may_skip_;
+  const std::atomic<bool>* const is_abandoned_;
   const std::chrono::milliseconds patience_;
   Callback<std::vector<TakenLock>> callback_;
   std::vector<TakenLock> taken_;

@@ -6,6 +6,7 @@
 #ifndef FLOTILLA_CLIENT_SDK_TXN_LOCKER_H_
 #define FLOTILLA_CLIENT_SDK_TXN_LOCKER_H_
 
+#include <atomic>
 #include <chrono>
 #include <optional>
 #include <string>
@@ -33,6 +34,8 @@ struct LockPlan {
   std::chrono::milliseconds timeout{0};
   // It does not wait for the lock of another transaction, and goes on without the key.
   bool may_skip = false;
+  // Once this is true, it waits for no further lock. The owner of `keys` keeps it alive.
+  const std::atomic<bool>* is_abandoned = nullptr;
 
   std::chrono::milliseconds patience() const {
     return may_skip ? std::chrono::milliseconds(0) : txn->options.lock_wait_timeout;

@@ -280,13 +280,18 @@ void Session::Lock(std::vector<std::string> keys, bool reads_values, Timeout tim
     if (!aborted.ok()) self->Abort(done = aborted);
     std::move(callback)(std::move(done));
   };
-  LockItems(std::move(items), reads_values, timeout, std::move(reopen), may_skip);
+  LockItems(std::move(items),
+            {.reads_values = reads_values,
+             .timeout = timeout,
+             .may_skip = may_skip,
+             .is_abandoned = &is_abandoned_},
+            std::move(reopen));
 }
 
-void Session::LockItems(Items items, bool reads_values, Timeout timeout, StatusCallback callback,
-                        bool may_skip) {
-  LockPlan plan{
-      .txn = &txn_, .reads_values = reads_values, .timeout = timeout, .may_skip = may_skip};
+void Session::LockItems(Items items, LockPlan plan, StatusCallback callback) {
+  const bool reads_values = plan.reads_values;
+  const bool may_skip = plan.may_skip;
+  plan.txn = &txn_;
   plan.keys.owner = shared_from_this();
   {
     MutexLock lock(mutex_);
@@ -360,7 +365,7 @@ void Session::Commit(Timeout timeout, Callback<CommitResult> callback) {
   }
   if (result) return std::move(callback)(*std::move(result));
   if (unlocked.empty()) return CommitLocked(timeout, std::move(callback));
-  LockItems(std::move(unlocked), /*reads_values=*/false, timeout,
+  LockItems(std::move(unlocked), {.timeout = timeout},
             [this, timeout, callback = std::move(callback)](absl::Status status) mutable {
               if (!status.ok()) return std::move(callback)(std::move(status));
               CommitLocked(timeout, std::move(callback));

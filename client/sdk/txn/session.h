@@ -6,6 +6,7 @@
 #ifndef FLOTILLA_CLIENT_SDK_TXN_SESSION_H_
 #define FLOTILLA_CLIENT_SDK_TXN_SESSION_H_
 
+#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <memory>
@@ -66,6 +67,8 @@ class Session : public std::enable_shared_from_this<Session> {
   // Ends an open transaction with `cause`, and releases its locks in the background. Returns false
   // if it is or may be committed, or is busy. A locking call in flight then ends with `cause`.
   bool Abort(const absl::Status& cause);
+  // Nobody can commit it any more, so a locking call in flight stops waiting. A commit goes on.
+  void Abandon() { is_abandoned_.store(true); }
 
   void Get(std::vector<std::string> keys, Timeout timeout, Callback<Pairs> callback);
   void Scan(KeyRange range, const ScanOptions& options, Callback<Pairs> callback);
@@ -96,9 +99,8 @@ class Session : public std::enable_shared_from_this<Session> {
   Keys LockedKeys() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void UnlockInBackground(Keys keys);
   // Takes pessimistic locks; a failure ends the transaction. REQUIRES: it is busy.
-  // With `may_skip` there is one item, and a lock wait timeout only takes the request back.
-  void LockItems(Items items, bool reads_values, Timeout timeout, StatusCallback callback,
-                 bool may_skip = false);
+  // With `plan.may_skip` there is one item, and a lock wait timeout only takes the request back.
+  void LockItems(Items items, LockPlan plan, StatusCallback callback);
   void TakeBack(WriteBuffer::Item& item);
   absl::Status OnLocked(const Items& items, bool reads_values,
                         absl::StatusOr<std::vector<TakenLock>> taken);
@@ -111,6 +113,7 @@ class Session : public std::enable_shared_from_this<Session> {
   const Attempt attempt_;
   const ReadFrom read_from_;
   const Keeper::Hold hold_;  // Valid until the transaction has ended.
+  std::atomic<bool> is_abandoned_{false};
   mutable Mutex mutex_;
   State state_ ABSL_GUARDED_BY(mutex_) = State::kOpen;
   std::optional<absl::StatusOr<CommitResult>> outcome_ ABSL_GUARDED_BY(mutex_);

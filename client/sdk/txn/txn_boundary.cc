@@ -418,6 +418,7 @@ void flotilla_client_v1_txn_release(TxnHandle* handle) {
     absl::IgnoreLeak(handle);
     return;
   }
+  if (handle->session != nullptr) handle->session->Abandon();
   delete handle;
 }
 
