@@ -7,6 +7,7 @@
 
 #include "client/sdk/txn/await.h"
 #include "common/base/bytes.h"
+#include "common/errors/errors.h"
 
 namespace flotilla::client {
 namespace {
@@ -134,11 +135,13 @@ void Lease::Renew() {
   core_->client->CompareAndSwapAsync(
       terms_.key, value_, value_, WritesOf(terms_),
       [this, self = shared_from_this(), sent_at](const absl::StatusOr<CasResult>& result) {
-        if (!result.ok()) return RenewAfter(kRenewalPause);
+        // A new keyspace of the same name may have another holder at once.
+        const bool is_lost = errors::Is(result.status(), errors::kKeyspaceDeleted);
+        if (!result.ok() && !is_lost) return RenewAfter(kRenewalPause);
         {
           MutexLock lock(mutex_);
           const env::Instant now = core_->clock().Now();
-          const bool is_renewed = result->swapped && now < valid_until_;
+          const bool is_renewed = !is_lost && result->swapped && now < valid_until_;
           valid_until_ = is_renewed ? sent_at + UsablePart(terms_) : std::min(valid_until_, now);
         }
         RenewAfter(Left() / 4);

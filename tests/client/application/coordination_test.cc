@@ -4,6 +4,7 @@
 #include "flotilla/client/lease_lock.h"
 #include "flotilla/client/txn_runner.h"
 #include "tests/client/application/application.h"
+#include "tests/support/await.h"
 
 namespace flotilla::client {
 namespace {
@@ -80,6 +81,34 @@ TEST_F(CoordinationTest, AStoppedTransactionHasNoEffect) {
   EXPECT_TRUE(absl::IsCancelled(run.get().status()));
   ASSERT_TRUE(holder.Rollback().ok());
   EXPECT_EQ(Must(Must(transactions_.Begin(kPessimistic)).GetForUpdate("own")), std::nullopt);
+}
+
+TEST_F(CoordinationTest, ADestroyedTransactionStopsWaitingAndFreesItsLocks) {
+  TxnOptions patient = kPessimistic;
+  patient.lock_wait_timeout = std::chrono::hours(1);
+  Transaction holder = Must(transactions_.Begin(patient));
+  ASSERT_TRUE(holder.GetForUpdate("held").ok());
+  std::future<absl::StatusOr<RawClient::Value>> wait;
+  {
+    Transaction waiter = Must(transactions_.Begin(patient));
+    ASSERT_TRUE(waiter.GetForUpdate("own").ok());
+    wait = AsyncTransaction(waiter).GetForUpdate("held").Future();
+  }
+  EXPECT_THAT(wait.get().status(), Fails(Code::kCancelled, "destroyed"));
+  EXPECT_TRUE(Must(transactions_.Begin(patient)).GetForUpdate("own").ok());
+}
+
+TEST_F(CoordinationTest, ALeaseEndsWithItsKeyspace) {
+  const LeaseLock lock =
+      Must(LeaseLock::Acquire(raw_, "lock", {.lease = std::chrono::seconds(30)}));
+  ASSERT_TRUE(admin_.DeleteKeyspace(options_.keyspace).ok());
+  std::chrono::milliseconds last = lock.TimeLeft();
+  ASSERT_TRUE(Await(std::chrono::minutes(1), [&] {
+    const std::chrono::milliseconds left = lock.TimeLeft();
+    if (left.count() > 0) last = left;
+    return left.count() == 0;
+  }));
+  EXPECT_GT(last, std::chrono::seconds(2)) << "it has not simply run out";
 }
 
 Task<absl::StatusOr<std::string>> NextKey(ChangeStream& stream, std::stop_token stop = {}) {

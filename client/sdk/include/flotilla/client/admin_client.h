@@ -103,7 +103,8 @@ class AdminClient {
                                            {options.arcs, options.replicas, options.history}})
         .status();
   }
-  // Its keys are deleted for good.
+  // Its keys are deleted for good. For up to 5 s, its open clients may still write such keys. They
+  // do not follow a new keyspace of the same name: open that again.
   absl::Status DeleteKeyspace(const std::string& name) const {
     return Call(Command::kDeleteKeyspace, {{name}, {}}).status();
   }

@@ -9,7 +9,7 @@
 // A process can pause just after IsHeld. So pass the token to what the lock protects, and let that
 // refuse one below the highest that it has seen. Each holder's token is greater than all earlier
 // ones, whatever the clocks do. IsHeld is true for one holder at a time if the stores' clocks agree
-// within a tenth of the lease.
+// within a tenth of the lease. If the keyspace is deleted, the lease ends at its next renewal.
 #ifndef FLOTILLA_CLIENT_LEASE_LOCK_H_
 #define FLOTILLA_CLIENT_LEASE_LOCK_H_
 
