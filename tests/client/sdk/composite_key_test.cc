@@ -40,6 +40,8 @@ TEST(CompositeKeyTest, KeysSortAsTheirPartsAndDecodeToThem) {
 
 TEST(CompositeKeyTest, TheFormatIsStableAndTheSameForAllIntegers) {
   EXPECT_EQ(EncodeKey("a", uint8_t{7}), std::string("\2a\0\x14\0\0\0\0\0\0\0\7", 12));
+  EXPECT_EQ(EncodeKey(true), EncodeKey(1));
+  EXPECT_FALSE(DecodeKey<bool>(EncodeKey(2)).ok());
   EXPECT_EQ(EncodeKey(7), EncodeKey(uint64_t{7}));
   EXPECT_LT(EncodeKey(INT64_MAX), EncodeKey(UINT64_MAX));
 }

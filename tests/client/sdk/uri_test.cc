@@ -30,13 +30,15 @@ TEST(UriTest, TheEnvironmentGivesTheRestAndACredentialReplacesTheOtherKind) {
   EXPECT_EQ(options.keyspace, "DEFAULT");
   EXPECT_EQ(options.token + options.token_file + options.tls.cert, "c");
   EXPECT_EQ(ParseUri("flotilla://?token_file=f", options)->tls.cert, "");
+  EXPECT_EQ(ParseUri("flotilla://pd/orders/")->keyspace, "orders");
 }
 
 TEST(UriTest, AnErrorNamesThePartButNoValue) {
   for (const auto& [uri, text] : {std::pair("http://a", "scheme"),
                                   {"flotilla://me:secret@a", "user"},
                                   {"flotilla://a/%4", "keyspace"},
-                                  {"flotilla://a?token=secret", "'token' does not exist"},
+                                  {"flotilla://a?token=secret", "give token_file"},
+                                  {"flotilla://a?word=secret", "'word' does not exist"},
                                   {"flotilla://a?timeout=5", "with a unit"},
                                   {"flotilla://a?timeout=-5s", "with a unit"},
                                   {"flotilla://a?threads=4294967296", "0 to 4294967295"},

@@ -5,7 +5,8 @@
 //   auto parts = DecodeKey<std::string, uint64_t, int>(pair.key);
 //
 // A part is a string of any bytes, an integer or a floating-point number. Integers of all types
-// with the same value give the same bytes. Parts of different kinds sort in that order of kinds.
+// with the same value give the same bytes, and a bool is 0 or 1. Parts of different kinds sort in
+// that order of kinds.
 //
 // The format is stable. A string is 02, its bytes with FF after each 00, and 00. An integer is 13
 // if negative and otherwise 14, and eight big-endian bytes of two's complement. A floating-point
@@ -47,7 +48,8 @@ inline void AppendPart(std::string& key, std::string_view part) {
   key += '\0';
 }
 void AppendPart(std::string& key, std::integral auto part) {
-  AppendWord(key, std::cmp_less(part, 0) ? kNegativePart : kIntegerPart,
+  static_assert(!std::same_as<decltype(part), char>, "pass a character as a string or as a number");
+  AppendWord(key, std::cmp_less(+part, 0) ? kNegativePart : kIntegerPart,
              static_cast<uint64_t>(part));
 }
 void AppendPart(std::string& key, std::floating_point auto part) {
@@ -81,7 +83,7 @@ bool TakePart(std::string_view& key, T& part) {
   const std::optional<uint64_t> word = TakeWord(key, is_negative ? kNegativePart : kIntegerPart);
   if (!word) return false;
   part = static_cast<T>(*word);
-  return static_cast<uint64_t>(part) == *word && std::cmp_less(part, 0) == is_negative;
+  return static_cast<uint64_t>(part) == *word && std::cmp_less(+part, 0) == is_negative;
 }
 inline bool TakePart(std::string_view& key, double& part) {
   const std::optional<uint64_t> word = TakeWord(key, kRealPart);

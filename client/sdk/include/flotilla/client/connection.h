@@ -43,7 +43,7 @@ struct OperationInfo {
 using OperationEnd = absl::AnyInvocable<void(const absl::Status&) &&>;
 using OperationHook = std::function<OperationEnd(const OperationInfo&)>;
 
-// Thread-safe. Its calls block.
+// Thread-safe. Its calls block. They and those of admin() wait for PD for up to `connect_timeout`.
 class Connection {
  public:
   // Unavailable: no PD member answers within options.connect_timeout.

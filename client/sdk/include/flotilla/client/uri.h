@@ -158,6 +158,7 @@ inline absl::StatusOr<ClientOptions> ParseUri(std::string_view uri, ClientOption
     return internal::BadUri("user", "is not supported: give token_file, or tls_cert and tls_key");
   }
   if (!hosts.empty()) options.pd_addresses = internal::SplitAddresses(hosts);
+  if (path.ends_with('/')) path.remove_suffix(1);
   const std::optional<std::string> keyspace = internal::DecodePercents(path);
   if (!keyspace) return internal::BadUri("keyspace", "has a % without two hexadecimal digits");
   if (!keyspace->empty()) options.keyspace = *keyspace;
@@ -168,6 +169,7 @@ inline absl::StatusOr<ClientOptions> ParseUri(std::string_view uri, ClientOption
     if (text.empty()) continue;
     const std::string_view name = internal::TakeUntil(text, '=');
     const std::string part = "option '" + std::string(name) + "'";
+    if (name == "token") return internal::BadUri(part, "is not supported: give token_file");
     const std::optional<std::string> value = internal::DecodePercents(text);
     if (!value) return internal::BadUri(part, "has a % without two hexadecimal digits");
     const std::optional<std::string> wanted = internal::SetOption(options, name, *value);

@@ -1,6 +1,6 @@
 // gMock's mocks of the client's interfaces. Only this header needs gMock.
 //
-//   MockTxnRunner runner;
+//   NiceMock<MockTxnRunner> runner;
 //   EXPECT_CALL(runner.txn, Get("from")).WillOnce(Return("5"));
 //   EXPECT_CALL(runner.txn, Put("to", "5"));
 //

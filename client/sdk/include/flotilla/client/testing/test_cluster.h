@@ -68,7 +68,8 @@ class TestCluster {
   // Its input ends however the test ends. It prints something only if a server has exited.
   static constexpr char kKeeper[] = R"sh(
     trap '' HUP INT TERM PIPE
-    PATH=${1:-${FLOTILLA_BIN:-$PATH}}:$PATH pd=$3 replicas=$2
+    programs=${1:-$FLOTILLA_BIN} pd=$3 replicas=$2
+    case $programs in /*) PATH=$programs:$PATH ;; ?*) PATH=$PWD/$programs:$PATH ;; esac
     data=$(mktemp -d "${TMPDIR:-/tmp}/flotilla-test.XXXXXX") && cd "$data" || exit
     serve() {
       name=$1; shift
