@@ -4,6 +4,7 @@ import contextlib
 import json
 import os
 import re
+import signal
 import subprocess
 import threading
 import time
@@ -211,6 +212,22 @@ class ComposeTest(unittest.TestCase):
         left = [store for store in stores() if store["state"] == "up"]
         self.assertEqual(len(left), 3, left)
         self.assertFalse([store for store in stores() if store["state"] != "up" and store["peers"] > 0])
+
+    def test_an_interrupted_shrinking_removes_no_store_with_replicas_and_can_be_repeated(self):
+        for interruption in signal.SIGINT, signal.SIGKILL:
+            run(FOLDER / "cluster", "scale", "4")
+            await_that("four stores have regions", lambda: sum(store["peers"] > 0 for store in stores()) == 4)
+            flotilla("scheduler", "pause", "replica-checker")
+            script = subprocess.Popen([FOLDER / "cluster", "scale", "3"], start_new_session=True)
+            await_that("a store leaves", lambda: any(store["state"] != "up" for store in stores()))
+            os.killpg(script.pid, interruption)
+            self.assertNotEqual(script.wait(), 0)
+            self.assertEqual(len(containers("store")), 4)
+            flotilla("scheduler", "resume", "replica-checker")
+            await_that("it has left", lambda: len(stores()) == 3)
+            run(FOLDER / "cluster", "scale", "3")
+            self.assertEqual(len(containers("store")), 3)
+        self.assertRaisesRegex(AssertionError, "from 1 to 50", run, FOLDER / "cluster", "scale", "1000")
 
     def test_prometheus_finds_the_cluster(self):
         compose("--profile", "monitoring", "up", "-d", "prometheus")
