@@ -214,6 +214,7 @@ class ComposeTest(unittest.TestCase):
         self.assertFalse([store for store in stores() if store["state"] != "up" and store["peers"] > 0])
 
     def test_an_interrupted_shrinking_removes_no_store_with_replicas_and_can_be_repeated(self):
+        self.addCleanup((FOLDER / ".env").write_text, (FOLDER / ".env").read_text())
         for interruption in signal.SIGINT, signal.SIGKILL:
             run(FOLDER / "cluster", "scale", "4")
             await_that("four stores have regions", lambda: sum(store["peers"] > 0 for store in stores()) == 4)
