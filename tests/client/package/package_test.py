@@ -175,11 +175,12 @@ class ReleasesTest(unittest.TestCase):
                 source = WORK / release
                 source.mkdir()
                 run("sh", "-ec", 'git -C "$0" archive "$1" client | tar -x', ROOT, commit, cwd=source)
-                self.assertIn("visits: ", run(build(source / "client/example") / "flotilla_example", CLUSTER.pd))
+                self.assertIn("swapped", run(build(source / "client/example") / "flotilla_example", CLUSTER.pd))
                 if release == "0.1.0":
-                    continue  # It had no shared library.
+                    continue  # Its library had another interface.
+                headers = next(source.glob("client/**/include"))
                 for example in "example", "bank":
-                    run("g++", "-std=c++20", "-I", source / "client/sdk/include", source / f"client/example/{example}.cc", "-o",
+                    run("g++", "-std=c++20", "-I", headers, source / f"client/example/{example}.cc", "-o",
                         source / example, *FLAGS.split(), library, f"-Wl,-rpath,{library.parent}", *absl)
                     self.assertIn("libflotilla_client.so.1]", run("readelf", "--dynamic", source / example))
                     run(source / example, CLUSTER.pd)
