@@ -67,7 +67,7 @@ class Session : public std::enable_shared_from_this<Session> {
   // Ends an open transaction with `cause`, and releases its locks in the background. Returns false
   // if it is or may be committed, or is busy. A locking call in flight then ends with `cause`.
   bool Abort(const absl::Status& cause);
-  // Nobody can commit it any more, so a locking call in flight stops waiting. A commit goes on.
+  // Called when the handle is destroyed. Cancels a pending lock wait, but not a commit in flight.
   void Abandon() { is_abandoned_.store(true); }
 
   void Get(std::vector<std::string> keys, Timeout timeout, Callback<Pairs> callback);
