@@ -113,7 +113,7 @@ def is_idle() -> bool:
 
 def table(results: Sequence[Result]) -> str:
     def row(name: str, outcome: str, time_text: str, remark: str) -> str:
-        return f"{name:<17}{outcome:<12}{time_text:>7}  {remark}".rstrip()
+        return f"{name:<19}{outcome:<12}{time_text:>7}  {remark}".rstrip()
 
     def minutes(seconds: float) -> str:
         return "{}:{:02}".format(*divmod(round(seconds), 60))

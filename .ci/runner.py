@@ -81,7 +81,7 @@ class Runner:
         rows = [("long step", "state", "minutes", "command"),
                 *((step.name, self.state(step), best, step.command) for step, best in zip(steps, minutes)),
                 ("total", "", f"{sum(float(best) for best in minutes if best != '-'):.1f}", "by the best times")]
-        return "\n".join("{:<17}{:<12}{:>7}  {}".format(*row) for row in rows)
+        return "\n".join("{:<19}{:<12}{:>7}  {}".format(*row) for row in rows)
 
     def run(self, step: Step, root: pathlib.Path) -> Result:
         if step.needs_build and root not in self.builds:
@@ -170,7 +170,7 @@ def run_selected(options: argparse.Namespace, runner: Runner, gate: Sequence[Ste
 
 def parse_options(words: Sequence[str], gate: Sequence[Step], long: Sequence[Step]) -> argparse.Namespace:
     def listing(steps: Sequence[Step]) -> str:
-        return "\n".join(f"  {step.name:<17}{step.summary}" for step in steps)
+        return "\n".join(f"  {step.name:<19}{step.summary}" for step in steps)
 
     parser = argparse.ArgumentParser(prog=".ci/run", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter,
                                      epilog=f"the gate:\n{listing([BUILD, *gate])}\n\nthe long steps:\n{listing(long)}",
