@@ -58,7 +58,7 @@ struct ClientOptions {
   uint64_t max_in_flight = 65'536;
 
   // A batch is cut into requests of at most so many keys and bytes (4 MiB at most), of which so
-  // many are in flight.
+  // many are in flight. At 0, a request has one key, and one is in flight.
   size_t batch_keys = 512;
   size_t batch_bytes = 128 * 1024;
   size_t batch_parallel = 16;
@@ -72,7 +72,7 @@ struct ClientOptions {
   // Maximum RPC threads, up to 64; 0: three quarters of the usable cores, so one on two cores. Each
   // has its own connections to the stores, and is started when the others are busy. With more than
   // one, callbacks and coroutines run concurrently, and operations that are in flight together may
-  // reach a store in any order.
+  // reach a store in any order. A number above 64 counts as 64.
   uint32_t threads = 1;
 
   // A user's token or JWT, in the place of tls.cert and tls.key; at most one of the two. The file
