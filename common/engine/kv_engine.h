@@ -100,6 +100,13 @@ struct Table {
   std::string_view bytes;
 };
 
+struct FlushState {
+  // It grows with each flush that has ended, however that was caused.
+  uint64_t completed = 0;
+  // Smaller flushes than this multiply the work of compactions. 0: the data are too small for that.
+  uint64_t preferred_bytes = 0;
+};
+
 class KvEngine {
  public:
   virtual ~KvEngine() = default;
@@ -128,6 +135,7 @@ class KvEngine {
   virtual absl::Status StartFlush() = 0;
   // Bytes written and not flushed yet.
   virtual uint64_t UnflushedBytes() const = 0;
+  virtual FlushState flush_state() const { return {}; }
   // `listener` runs on an engine thread after each flush, however it was caused. Set before use.
   virtual void SetFlushListener(absl::AnyInvocable<void() const> listener) = 0;
 

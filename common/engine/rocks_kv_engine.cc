@@ -14,6 +14,7 @@
 #include "common/engine/read_attempt.h"
 #include "common/engine/rocks_disk_reads.h"
 #include "common/engine/rocks_encryption.h"
+#include "common/engine/rocks_flush_sizes.h"
 #include "common/engine/rocks_garbage.h"
 #include "common/engine/rocks_merge_room.h"
 #include "common/engine/rocks_metrics.h"
@@ -243,6 +244,7 @@ absl::StatusOr<std::unique_ptr<RocksKvEngine>> RocksKvEngine::Open(const std::st
 
   auto engine =
       std::unique_ptr<RocksKvEngine>(new RocksKvEngine(garbage, std::move(listener), options));
+  db_options.listeners.push_back(engine->flush_sizes_);
   if (options.env == nullptr) db_options.env = engine->envs_.emplace_back(WatchDiskReads()).get();
   if (options.keys != nullptr) {
     db_options.env = engine->envs_.emplace_back(EncryptFiles(db_options.env, options.keys)).get();
@@ -270,6 +272,7 @@ RocksKvEngine::RocksKvEngine(std::shared_ptr<RocksGarbage> garbage,
                              std::shared_ptr<Listener> listener, const RocksKvOptions& options)
     : garbage_(std::move(garbage)),
       listener_(std::move(listener)),
+      flush_sizes_(std::make_shared<RocksFlushSizes>(options)),
       fail_stop_(options.fail_stop),
       on_exported_(options.on_exported) {}
 
@@ -377,6 +380,10 @@ uint64_t RocksKvEngine::UnflushedBytes() const {
   }
   return bytes;
 }
+
+FlushState RocksKvEngine::flush_state() const { return flush_sizes_->state(); }
+
+absl::Status RocksKvEngine::FitSizes() { return flush_sizes_->Fit(*this); }
 
 uint64_t RocksKvEngine::UnflushedGarbage() const { return garbage_->UnflushedBytes(); }
 

@@ -27,6 +27,7 @@ struct ReadOptions;
 
 namespace flotilla::engine {
 
+class RocksFlushSizes;
 class RocksGarbage;
 class RocksMetrics;
 struct RocksKvOptions;
@@ -58,6 +59,7 @@ class RocksKvEngine final : public KvEngine {
   absl::Status Flush() override;
   absl::Status StartFlush() override;
   uint64_t UnflushedBytes() const override;
+  FlushState flush_state() const override;
   void SetFlushListener(absl::AnyInvocable<void() const> listener) override;
   absl::StatusOr<TableFile> ExportRange(const Snapshot& snapshot, ColumnFamily cf,
                                         const KeyRange& range, const std::string& path,
@@ -71,6 +73,8 @@ class RocksKvEngine final : public KvEngine {
 
   // Bytes of tables and blob files on disk.
   uint64_t DiskBytes() const;
+  // Adapts the memtables and levels to the data (rocks_flush_sizes.h). It may write to the disk.
+  absl::Status FitSizes();
 
   // How much larger values in blob files are before compression, for ApproximateBytes.
   void SetBlobExpansion(double expansion) { blob_expansion_ = expansion; }
@@ -98,6 +102,7 @@ class RocksKvEngine final : public KvEngine {
 
   const std::shared_ptr<RocksGarbage> garbage_;
   const std::shared_ptr<Listener> listener_;
+  const std::shared_ptr<RocksFlushSizes> flush_sizes_;
   env::FailStop* const fail_stop_;
   const std::function<void(uint64_t bytes)> on_exported_;
   std::atomic<double> blob_expansion_{1};

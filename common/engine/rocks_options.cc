@@ -7,7 +7,6 @@
 #include <rocksdb/options.h>
 #include <rocksdb/table.h>
 
-#include <algorithm>
 #include <memory>
 
 #include "common/base/check.h"
@@ -108,10 +107,10 @@ rocksdb::ColumnFamilyOptions MakeColumnFamilyOptions(const RocksKvOptions& optio
   family.bottommost_compression_opts.enabled = true;
   family.bottommost_compression_opts.level = 1;
   family.level_compaction_dynamic_level_bytes = true;
-  // Flushes are as small as a segment of the Raft log. With RocksDB's defaults, every four of them
-  // would be merged with a level of up to 256 MiB.
-  family.level0_file_num_compaction_trigger = 8;
-  family.max_bytes_for_level_base = std::max(64 * kMiB, 4 * options.memtable_bytes);
+  // Flushes begin as small as a segment of the Raft log. With RocksDB's defaults, every four of
+  // them would be merged with a level of up to 256 MiB.
+  family.level0_file_num_compaction_trigger = kLevel0Tables;
+  family.max_bytes_for_level_base = options.first_level_bytes;
   family.target_file_size_base = options.table_file_bytes;
   family.force_consistency_checks = true;
   // RocksDB's own garbage collection rewrites a share of all blob files with each compaction,

@@ -21,6 +21,9 @@ struct DBOptions;
 
 namespace flotilla::engine {
 
+// So many flushes are merged into the first level together.
+inline constexpr unsigned kLevel0Tables = 8;
+
 struct RocksKvOptions {
   // Cache of uncompressed blocks, index and filter blocks included, for all column families.
   uint64_t block_cache_bytes = 256 * kMiB;
@@ -29,6 +32,10 @@ struct RocksKvOptions {
   uint64_t meta_cache_bytes = 0;
   // A column family's memtable is flushed, with all others, when it has grown to this.
   uint64_t memtable_bytes = 64 * kMiB;
+  // RocksKvEngine::FitSizes lets the memtables grow with the data, up to this; 0: they do not.
+  uint64_t max_memtable_bytes = 0;
+  // The size of the level below level 0, until it grows with the flushes.
+  uint64_t first_level_bytes = 64 * kMiB;
   // All memtables together, those that are being flushed included; beyond it a flush starts.
   uint64_t total_memtable_bytes = 192 * kMiB;
   // Threads for flushes and compactions.

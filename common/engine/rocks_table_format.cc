@@ -96,7 +96,8 @@ bool TableFormatRaiser::RunOnce() {
       env::StopForDisk(fail_stop_, status);
     }
   }
-  // It fails if the disk has no room for the file of options, which nothing reads.
+  // These fail if the disk has no room for the file of options, which nothing reads.
+  engine_->FitSizes().IgnoreError();
   if (engine_->DiskBytes() > partition_above_bytes_) MaybePartition(*engine_).IgnoreError();
   return false;
 }

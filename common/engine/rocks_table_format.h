@@ -40,7 +40,8 @@ absl::Status RaiseTableFormat(RocksKvEngine& engine);
 
 // Calls RaiseTableFormat once that is allowed. It also gives new tables partitions once the files
 // exceed `partition_above_bytes`: they slow down reads from the cache, and pay only when whole
-// filters and indexes would crowd it.
+// filters and indexes would crowd it. As the only stage that changes options, it calls
+// RocksKvEngine::FitSizes too.
 //
 // Thread: its own.
 class TableFormatRaiser final : public env::Stage {
