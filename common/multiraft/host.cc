@@ -11,6 +11,7 @@
 #include "common/base/check.h"
 #include "common/multiraft/apply_worker.h"
 #include "common/multiraft/host_metrics.h"
+#include "common/multiraft/log_truncation.h"
 #include "common/multiraft/peer_context.h"
 #include "common/multiraft/raft_worker.h"
 #include "common/multiraft/worker_inbox.h"
@@ -94,8 +95,12 @@ class Host::Impl {
       router_.worker(i).SetWaker(&gated_wakers_.emplace_back(&gates_.requests, waker));
     }
     scheduler->Add(&ticker_);
-    log_engine_->SetFlushPreparation(
-        [this](absl::AnyInvocable<void() &&> done) { PrepareLogFlush(std::move(done)); });
+    log_engine_->SetFlushPreparation([this, disk = dependencies.disk, last = LastFlush()](
+                                         absl::AnyInvocable<void() &&> done) mutable {
+      const env::Instant began = clock_->Now();
+      if (!MaybeFlush(disk, last)) return std::move(done)();
+      TruncateLogs(began, std::move(done));
+    });
   }
   ~Impl() { Stop(); }
 
@@ -141,6 +146,11 @@ class Host::Impl {
   }
 
  private:
+  struct LastFlush {
+    uint64_t completed = 0;
+    uint64_t log_bytes = 0;  // What the log writer had written when the flush was noticed.
+  };
+
   void Tick(net::Transport& transport) {
     HealthMonitor::Readings readings{.log = {log_writer_.queued_bytes() > 0, log_writer_.syncs()},
                                      .fastest_sync = log_writer_.TakeFastestSync(),
@@ -172,12 +182,26 @@ class Host::Impl {
                      static_cast<double>(bytes));
   }
 
-  // On a thread of the log engine. Most entries in its memory are already applied: once the data
-  // are flushed, every group can truncate them.
-  void PrepareLogFlush(absl::AnyInvocable<void() &&> done) {
-    const env::Instant not_before =
-        clock_->Now() + (AppliedHistory::kRecent + 1) * AppliedHistory::kInterval;
+  // On a thread of the log engine. Returns whether the data have been flushed since `last`, by this
+  // call or because a memtable was full.
+  bool MaybeFlush(const disk::DiskReserve* disk, LastFlush& last) {
+    const engine::FlushState flushes = kv_engine_->flush_state();
+    const uint64_t limit =
+        ReplayLimit(config_, flushes, disk == nullptr ? UINT64_MAX : disk->available());
+    log_engine_->ExpectTruncationsOf(limit);
+    const uint64_t written = log_writer_.written_bytes();
+    const bool has_flushed = flushes.completed != last.completed;
+    if (has_flushed) last = {flushes.completed, written};
+    if (written - last.log_bytes < limit) return has_flushed;
     CHECK_OK(kv_engine_->Flush()) << "the data engine refuses to flush";
+    last = {kv_engine_->flush_state().completed, written};
+    return true;
+  }
+
+  // Most entries from before `flushed_at` are applied, so every group can truncate them.
+  void TruncateLogs(env::Instant flushed_at, absl::AnyInvocable<void() &&> done) {
+    const env::Instant not_before =
+        flushed_at + (AppliedHistory::kRecent + 1) * AppliedHistory::kInterval;
     struct Countdown {
       std::atomic<int> left;
       absl::AnyInvocable<void() &&> done;

@@ -81,6 +81,9 @@ struct HostConfig {
   uint64_t max_grown_log_bytes = 0;
   uint64_t max_grown_log_entries = UINT64_MAX;
   env::Duration max_absence = std::chrono::minutes(30);
+  // An engine that prefers large flushes may lag the log by so much, which a restart has to replay.
+  // 0: each full segment of the log starts a flush.
+  uint64_t max_replay_bytes = 0;
   // A log is not truncated for fewer entries than that.
   uint64_t min_truncated_entries = 128;
   // Committed entries that may wait for all apply workers; beyond it proposals are refused with

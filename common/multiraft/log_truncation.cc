@@ -67,6 +67,12 @@ uint64_t TotalLogLimit(const HostConfig& config, const raftlog::LogUsage& usage,
   return std::max(config.max_total_log_bytes, grown);
 }
 
+uint64_t ReplayLimit(const HostConfig& config, const engine::FlushState& flushes,
+                     uint64_t available_bytes) {
+  return std::min({flushes.preferred_bytes, config.max_replay_bytes,
+                   config.max_total_log_bytes / 3 * 2, available_bytes / 32});
+}
+
 TruncationLimits Tighten(TruncationLimits limits, const raftlog::LogUsage& usage,
                          uint64_t max_total_bytes) {
   const uint64_t total = usage.bytes();

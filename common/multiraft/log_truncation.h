@@ -38,6 +38,11 @@ struct TruncationLimits {
 uint64_t TotalLogLimit(const HostConfig& config, const raftlog::LogUsage& usage,
                        const env::DiskSpace& disk);
 
+// How much of the log may wait for a flush of the data. The logs must stay within their limit
+// meanwhile, and the disk must have room for eight such flushes and for their compaction.
+uint64_t ReplayLimit(const HostConfig& config, const engine::FlushState& flushes,
+                     uint64_t available_bytes);
+
 // The limits of each group while all logs of the process together hold `usage` of
 // `max_total_bytes`.
 //  - Beyond half of it every cut is worth its write.

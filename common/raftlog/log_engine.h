@@ -92,6 +92,9 @@ class LogEngine {
   // truncated by then need not be written. Null removes the preparation, which no longer runs once
   // this returns.
   virtual void SetFlushPreparation(FlushPreparation preparation) = 0;
+  // About so many bytes are truncated at a time, so files of that size are worth keeping for reuse.
+  // The preparation may call it.
+  virtual void ExpectTruncationsOf(uint64_t /*bytes*/) {}
 
   // Returns the approximate size of the logs on disk.
   virtual uint64_t ApproximateBytes() const = 0;

@@ -121,6 +121,7 @@ bool LogWriter::RunOnce() {
 void LogWriter::OnSynced(env::Instant submitted, env::Instant end, uint64_t bytes) {
   // A disk that writes 50 MB/s is busy, but not slow.
   constexpr std::chrono::nanoseconds kPerByte{20};
+  written_bytes_.fetch_add(bytes, std::memory_order_relaxed);
   syncs_.fetch_add(1, std::memory_order_relaxed);
   const env::Instant began = std::max(submitted, std::exchange(last_sync_end_, end));
   const env::Duration took = end - began - kPerByte * static_cast<int64_t>(bytes);

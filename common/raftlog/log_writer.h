@@ -92,6 +92,9 @@ class LogWriter final : public env::Stage {
   // Bytes submitted and not durable yet. Thread-safe.
   uint64_t queued_bytes() const { return queued_bytes_.load(std::memory_order_relaxed); }
 
+  // Bytes that have become durable so far. Thread-safe.
+  uint64_t written_bytes() const { return written_bytes_.load(std::memory_order_relaxed); }
+
   // The number of synced writes so far. Thread-safe.
   uint64_t syncs() const { return syncs_.load(std::memory_order_relaxed); }
   // The time of the fastest one since the last call, less an allowance for its size. Without any it
@@ -117,6 +120,7 @@ class LogWriter final : public env::Stage {
   SlowScore slow_score_;
   env::Inbox<LogWrite> inbox_;
   std::atomic<uint64_t> queued_bytes_{0};
+  std::atomic<uint64_t> written_bytes_{0};
   std::atomic<uint64_t> syncs_{0};
   std::atomic<env::Duration> fastest_sync_{env::Duration::max()};
   env::Instant last_sync_end_;

@@ -54,6 +54,7 @@ class MigratingLogEngine final : public LogEngine, public env::Stage {
     return Current()->HasConfChange(region_id, low, high);
   }
   void SetFlushPreparation(FlushPreparation preparation) override;
+  void ExpectTruncationsOf(uint64_t bytes) override { Current()->ExpectTruncationsOf(bytes); }
   uint64_t ApproximateBytes() const override { return Current()->ApproximateBytes(); }
   bool IsReclaiming() const override { return Current()->IsReclaiming(); }
   crypt::BytesByKey BytesByKey() const override { return Current()->BytesByKey(); }

@@ -21,7 +21,7 @@ constexpr std::string_view kFormat = "flotilla raft log segments 1\n";
 // A new file grows in steps of this size, so that the next writes find allocated blocks.
 constexpr uint64_t kGrowthBytes = kMiB;
 constexpr uint64_t kPageBytes = 4 * kKiB;
-// At most this many unused files are kept for reuse as segments.
+// So many unused files are kept for reuse as segments, besides those of a usual truncation.
 constexpr size_t kMaxFree = 4;
 constexpr uint64_t kMaxFrameBytesKept = kMiB;
 // A segment is reclaimed at once if at most one in this many of its bytes is still needed.
@@ -381,8 +381,9 @@ absl::StatusOr<bool> SegmentLogEngine::GiveUpOldest(bool at_any_cost) {
     MutexLock lock(mutex_);
     segments_.erase(oldest.number);
   }
+  const size_t max_free = kMaxFree + truncation_bytes_ / options_.segment_bytes;
   // A file that is being read is not written over.
-  if (oldest.file.use_count() == 1 && free_.size() < kMaxFree &&
+  if (oldest.file.use_count() == 1 && free_.size() < max_free &&
       oldest.bytes <= 2 * options_.segment_bytes && oldest.key_id == crypt::IdOf(CurrentKey())) {
     free_.push_back(std::move(oldest));
     return true;

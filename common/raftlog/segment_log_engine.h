@@ -65,6 +65,7 @@ class SegmentLogEngine final : public LogEngine {
   absl::StatusOr<Term> TermAt(RegionId region_id, Index index) const override;
   absl::StatusOr<bool> HasConfChange(RegionId region_id, Index low, Index high) const override;
   void SetFlushPreparation(FlushPreparation preparation) override;
+  void ExpectTruncationsOf(uint64_t bytes) override { truncation_bytes_ = bytes; }
   uint64_t ApproximateBytes() const override { return bytes_; }
   bool IsReclaiming() const override { return is_reclaiming_; }
   crypt::BytesByKey BytesByKey() const override;
@@ -129,6 +130,7 @@ class SegmentLogEngine final : public LogEngine {
   std::atomic<uint64_t> position_{0};  // The sequence number of the last frame.
   std::atomic<uint64_t> bytes_{0};     // The total size of all files.
   std::atomic<bool> is_reclaiming_{false};
+  std::atomic<uint64_t> truncation_bytes_{0};
 
   // Held by the current write until its sync has ended.
   mutable Mutex writing_;

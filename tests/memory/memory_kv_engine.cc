@@ -217,6 +217,7 @@ void MemoryKvEngine::FlushAndTell() {
     return;
   }
   store_->Flush();
+  ++flushes_;
   if (flush_listener_) flush_listener_();
 }
 

@@ -46,6 +46,7 @@ class MemoryKvEngine final : public KvEngine {
   absl::Status Flush() override;
   absl::Status StartFlush() override;
   uint64_t UnflushedBytes() const override;
+  FlushState flush_state() const override { return {flushes_, options_.flush_at_bytes}; }
   void SetFlushListener(absl::AnyInvocable<void() const> listener) override;
   absl::StatusOr<TableFile> ExportRange(const Snapshot& snapshot, ColumnFamily cf,
                                         const KeyRange& range, const std::string& path,
@@ -98,6 +99,7 @@ class MemoryKvEngine final : public KvEngine {
   std::function<bool()> misses_;
   env::FailStop* fail_stop_ = nullptr;
   std::atomic<bool> fails_next_flush_{false};
+  std::atomic<uint64_t> flushes_{0};
 };
 
 }  // namespace flotilla::engine

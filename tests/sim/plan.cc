@@ -408,6 +408,10 @@ Plan Plan::Draw(uint64_t seed, Profile profile, int edition) {
   // The others stand for releases before 0.5.0.
   if (edition >= 17 && env::Random(seed).Fork("plan 17").Chance(0.7)) MonitorHealth(plan);
   if (edition >= 18) DrawEighteenthEdition(env::Random(seed).Fork("plan 18"), profile, plan);
+  if (edition >= 19) {
+    env::Random random = env::Random(seed).Fork("plan 19");
+    plan.store.core.host.max_replay_bytes = OneOf<uint64_t>(random, {0, 16 << 10, 128 << 10});
+  }
   return plan;
 }
 

@@ -247,6 +247,34 @@ TEST(HostLogTest, BeforeTheLogEngineWritesTablesEveryLogIsCut) {
   EXPECT_THAT(cluster.history().violations(), IsEmpty());
 }
 
+// Writes about 200 KB to a log with segments of 2 KB, and returns the flushes of one store.
+uint64_t FlushesWith(uint64_t memtable_bytes, uint64_t max_replay_bytes) {
+  multiraft::HostConfig host;
+  host.truncate_interval = seconds(3600);
+  host.max_replay_bytes = max_replay_bytes;
+  SimCluster cluster(
+      {.seed = 25, .host = host, .flush_at_bytes = memtable_bytes, .log_flush_at_bytes = 2000});
+  const uint64_t before = cluster.kv_engine(1).flush_state().completed;
+  for (int i = 0; i < 200; ++i) {
+    EXPECT_TRUE(cluster.Put(1, fmt::format("k{}", i), fmt::format("{:900}", i)));
+    cluster.world().RunFor(milliseconds(100));
+  }
+  EXPECT_GT(cluster.log_engine(1).Load(RegionId(1))->truncated.index, Index(130));
+  const uint64_t flushes = cluster.kv_engine(1).flush_state().completed - before;
+  cluster.Crash(1);
+  cluster.Restart(1);
+  EXPECT_TRUE(cluster.WaitForEqualApplied(1));
+  EXPECT_THAT(cluster.history().violations(), IsEmpty());
+  return flushes;
+}
+
+TEST(HostLogTest, FlushesWaitForTheMemtableOrTheLimitOfTheReplay) {
+  const auto about_five = ::testing::AllOf(::testing::Ge(4), ::testing::Le(6));
+  EXPECT_THAT(FlushesWith(/*memtable_bytes=*/40'000, /*max_replay_bytes=*/1 << 20), about_five);
+  EXPECT_THAT(FlushesWith(1 << 20, 40'000), about_five);
+  EXPECT_GT(FlushesWith(1 << 20, 0), 50);
+}
+
 TEST(HostLogTest, AllLogsTogetherAreBoundedWhileAFollowerIsDown) {
   constexpr int kRegions = 12;
   constexpr uint64_t kMaxTotal = 60'000;

@@ -252,5 +252,16 @@ TEST(AppliedHistoryTest, BeginsWithWhatIsAppliedAtTheStart) {
   EXPECT_EQ(history.Old(), Index(7));
 }
 
+TEST(ReplayLimitTest, ShrinksWithTheFreeSpaceAndTheLimitOfTheLogs) {
+  HostConfig config;
+  config.max_replay_bytes = 1000;
+  EXPECT_EQ(ReplayLimit(config, {}, UINT64_MAX), 0);
+  const engine::FlushState large{.preferred_bytes = 5000};
+  EXPECT_EQ(ReplayLimit(config, large, UINT64_MAX), 1000);
+  EXPECT_EQ(ReplayLimit(config, large, 3200), 100);
+  config.max_total_log_bytes = 300;
+  EXPECT_EQ(ReplayLimit(config, large, UINT64_MAX), 200);
+}
+
 }  // namespace
 }  // namespace flotilla::multiraft

@@ -321,6 +321,24 @@ TEST_F(SegmentLogEngineTest, ATruncationFreesTheSpaceWithoutFurtherWrites) {
 }
 
 // The process dies after it renamed a file, the next one writes to it, and power is cut.
+TEST_F(SegmentLogEngineTest, TheFilesOfAnExpectedTruncationAreReused) {
+  auto engine = Open().value();
+  engine->ExpectTruncationsOf(16 * kSegment);
+  uint64_t last = 0;
+  while (engine->ApproximateBytes() < 16 * kSegment) {
+    CHECK_OK(engine->Write(AppendOne(++last, UINT64_MAX, 1000)));
+  }
+  CHECK_OK(engine->Write(AppendOne(++last, 1, 1000)));
+  EXPECT_GE(engine->ApproximateBytes(), 16 * kSegment);
+  // After a restart nothing is expected, so each spare file is removed after one more use.
+  engine.reset();
+  engine = Open().value();
+  ExpectLog(*engine, last, 1);
+  for (const uint64_t end = 2 * last; last < end;)
+    CHECK_OK(engine->Write(AppendOne(++last, 1, 1000)));
+  EXPECT_LE(engine->ApproximateBytes(), 7 * kSegment);
+}
+
 TEST_F(SegmentLogEngineTest, TheWriterReclaimsALongLogAFewSegmentsAtATime) {
   max_reclaimed_bytes_ = 2 * kSegment;
   auto engine = Open().value();

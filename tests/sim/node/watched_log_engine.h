@@ -75,6 +75,7 @@ class WatchedLogEngine final : public raftlog::LogEngine {
   absl::StatusOr<bool> HasConfChange(RegionId region_id, Index low, Index high) const override {
     return Checked(log_->HasConfChange(region_id, low, high));
   }
+  void ExpectTruncationsOf(uint64_t bytes) override { log_->ExpectTruncationsOf(bytes); }
   void SetFlushPreparation(raftlog::FlushPreparation preparation) override {
     log_->SetFlushPreparation(std::move(preparation));
   }
