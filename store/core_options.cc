@@ -18,6 +18,11 @@ uint64_t TotalLogBytesOf(const StoreConfig& config) {
 
 void FitLogLimits(const StoreConfig& config, multiraft::HostConfig& host) {
   host.max_total_log_bytes = TotalLogBytesOf(config);
+  host.max_replay_bytes = config.storage.memtable_bytes;
+  // If another process fills the disk, the next flush must fit into the reserve.
+  if (const uint64_t reserve = config.storage.reserve_bytes; reserve != 0) {
+    host.max_replay_bytes = std::min(host.max_replay_bytes, reserve / 4);
+  }
   if (config.raft.max_total_log_bytes != 0) return;
   // The segments may take twice as much. Each is an open file, and a start reads them all.
   host.max_grown_log_bytes = 256 * LogOptionsOf(config).segments.segment_bytes;
@@ -160,7 +165,9 @@ engine::RocksKvOptions DataOptionsOf(const StoreConfig& config) {
   data.block_cache_bytes -= data.meta_cache_bytes;
   data.has_partitions = false;
   data.max_open_files = config.storage.max_open_tables;
-  data.memtable_bytes = config.storage.memtable_bytes;
+  // With little data, a write costs 13 % less CPU with memtables of 16 MiB than with 64 MiB.
+  data.memtable_bytes = std::min(config.storage.memtable_bytes, 16 * kMiB);
+  data.max_memtable_bytes = config.storage.memtable_bytes;
   data.total_memtable_bytes = 3 * config.storage.memtable_bytes;
   data.background_jobs = config.storage.background_jobs;
   data.subcompactions = std::max(1, data.background_jobs / 2);

@@ -20,12 +20,8 @@ constexpr uint64_t kRestPercent = 10;
 // Memtables of one engine that exist at once: one being written, the others on their way to disk.
 constexpr uint64_t kMemtables = 3;
 
-// On two cores, a write costs 13 % less CPU with memtables of 16 MiB than with 64 MiB, since more
-// of it is in the processor's cache; with 4 MiB it costs more again. More cores fill them faster,
-// and small flushes would multiply the work of compactions.
-uint64_t MaxMemtableFor(int cores) {
-  return std::clamp<uint64_t>(8 * static_cast<uint64_t>(cores), 16, 256) * kMiB;
-}
+// A restart replays up to a memtable of writes, which should take only a few seconds.
+constexpr uint64_t kMaxDefaultMemtable = 128 * kMiB;
 
 uint64_t PercentOf(uint64_t bytes, uint64_t percent) { return bytes / 100 * percent; }
 
@@ -59,9 +55,7 @@ absl::Status FitMemory(StoreConfig& config, uint64_t limit_bytes) {
     const uint64_t limit = limit_bytes == 0 ? kUnknownLimit : limit_bytes;
     budget = std::max(limit / kPartOfMachine / kMiB * kMiB, kMinBudget);
   }
-  FillIn(config.storage.memtable_bytes, budget, 3, 4 * kMiB,
-         MaxMemtableFor(config.cpu.budget_cores));
-  // Larger than the data's: large values fill a small one before their entries are truncated, and
+  // Large values fill a small one before their entries are truncated, and
   // are written to tables of the log for nothing.
   FillIn(config.storage.log_memtable_bytes, budget, 2, 3 * kMiB, 48 * kMiB);
   FillIn(config.storage.block_cache_bytes, budget, 35, kMiB, 1024 * kGiB);
@@ -73,6 +67,12 @@ absl::Status FitMemory(StoreConfig& config, uint64_t limit_bytes) {
   if (config.storage.max_scan_bytes == 0) {
     config.storage.max_scan_bytes = std::clamp(budget / 4, 16 * kMiB, 256 * kMiB);
   }
+
+  // The memtables come last, and yield to shares that are set.
+  uint64_t spare = budget - PercentOf(budget, kRestPercent);
+  for (const MemoryShare& share : MemorySharesOf(config)) spare -= std::min(spare, share.bytes);
+  FillIn(config.storage.memtable_bytes, budget, 3, 4 * kMiB,
+         std::clamp(spare / kMemtables / kMiB * kMiB, 4 * kMiB, kMaxDefaultMemtable));
 
   uint64_t sum = PercentOf(budget, kRestPercent);
   std::string parts;

@@ -136,8 +136,8 @@ void AddStorage(config::OptionSet& options, StoreConfig& config) {
            "Size of the data engine's block cache, which holds uncompressed blocks.", kMiB,
            1024 * kGiB);
   AddShare(options, &config.storage.memtable_bytes, "storage.memtable",
-           "Memtable size of the data engine. With memtables that are being flushed it uses up to "
-           "three times as much.",
+           "Largest memtable of the data engine; above 16 MiB, memtables grow with the data. With "
+           "those that are being flushed it uses up to three times as much.",
            64 * kKiB, 4 * kGiB);
   AddShare(options, &config.storage.log_memtable_bytes, "storage.log-memtable",
            "Memtable size of the Raft log while it is in RocksDB (cluster version 0.1.0). Later "

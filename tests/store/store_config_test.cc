@@ -111,7 +111,14 @@ TEST_F(StoreConfigTest, ThreadsFollowTheCpuBudgetUnlessTheirNumberIsSet) {
   EXPECT_EQ(options.reads.plans.cores, 8);
   EXPECT_EQ(options.reads.piece_threads, 8);
   EXPECT_EQ(DataOptionsOf(config_).background_jobs, 8);
-  EXPECT_EQ(DataOptionsOf(config_).memtable_bytes, 128 * kMiB);
+  EXPECT_EQ(DataOptionsOf(config_).max_memtable_bytes, 128 * kMiB);
+}
+
+TEST_F(StoreConfigTest, AFlushFitsIntoTheReserve) {
+  EXPECT_EQ(Read("[memory]\nbudget = '8GiB'"), "");
+  EXPECT_EQ(BoundOptions().host.max_replay_bytes, 128 * kMiB);
+  EXPECT_EQ(Read("[memory]\nbudget = '8GiB'\n[storage]\nreserve = '128MiB'"), "");
+  EXPECT_EQ(BoundOptions().host.max_replay_bytes, 32 * kMiB);
 }
 
 TEST_F(StoreConfigTest, LittleMemoryLimitsLongReadsAndTheirAnswers) {
