@@ -61,6 +61,7 @@ def served_metrics() -> dict[str, list[str]]:
         cluster.cli("--transactional", "kv", "put", "k", "v")
         cluster.cli("sql", "CREATE TABLE t(x)")
         cluster.cli("query", "--count")
+        harness.await_that("a store has reported its usage", lambda: cluster.pds[0].metric("flotilla_usage_requests_total"))
         ports = {"flotilla-store": [store.status_port for store in cluster.stores], "flotilla-pd": [cluster.pds[0].status_port],
                  "flotilla web": [web.port]}
         pages = {program: "".join(harness.http(port, path) for port in own for path in paths_of(program))
