@@ -178,10 +178,15 @@ void LeaderFinder::Ask(const std::shared_ptr<Round>& round,
   rpc::CallOptions options;
   options.timeout = options_.attempt_timeout;
   for (const std::string& address : addresses) {
+    const std::shared_ptr<rpc::Channel> channel = pool_->Get(address);
     rpc::CallUnary<pdpb::GetMembersResponse>(
-        loop_, pool_->Get(address), "pdpb.PD/GetMembers", pdpb::GetMembersRequest(), options,
-        [self = shared_from_this(), round,
+        loop_, channel, "pdpb.PD/GetMembers", pdpb::GetMembersRequest(), options,
+        [self = shared_from_this(), round, channel,
          address](absl::StatusOr<pdpb::GetMembersResponse> answer) {
+          // The member runs, as before the first election, so the caller should try again.
+          if (absl::IsUnavailable(answer.status()) && !channel->IsDisconnected()) {
+            answer = rpc::MarkNotExecuted(answer.status());
+          }
           self->OnAnswer(round, address, std::move(answer));
         });
   }
@@ -194,7 +199,8 @@ void LeaderFinder::OnAnswer(const std::shared_ptr<Round>& round, const std::stri
   if (status.ok()) status = CheckCluster(*answer);
   if (!status.ok()) {
     // A refusal says more than a member that is down.
-    if (round->error.ok() || absl::IsPermissionDenied(status)) {
+    if (round->error.ok() || absl::IsPermissionDenied(status) ||
+        (rpc::WasNotExecuted(status) && !absl::IsPermissionDenied(round->error))) {
       round->error = errors::Reworded(
           status, fmt::format("PD member {}: {}", address, FromAbsl(status.message())));
     }

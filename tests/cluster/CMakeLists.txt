@@ -62,7 +62,7 @@ flotilla_cluster_script(cluster_teams_test users_test.py "TokensTest;QuotasTest"
 flotilla_cluster_script(cluster_markers_test encryption_test.py MarkersTest)
 flotilla_cluster_script(cluster_keys_test encryption_test.py "KeysTest;RotationTest")
 flotilla_cluster_script(cluster_vault_test encryption_test.py VaultTest)
-flotilla_cluster_script(cluster_restart_test restart_test.py "StoresTest;MembersTest")
+flotilla_cluster_script(cluster_restart_test restart_test.py "StoresTest;FirstStartTest;MembersTest")
 flotilla_cluster_script(cluster_debug_test debug_test.py "BundleTest;PagesTest;LiveOptionsTest")
 flotilla_cluster_script(cluster_hung_read_test hung_read_test.py HungReadTest)
 flotilla_cluster_script(cluster_hung_read_time_test hung_read_test.py HungReadTimeTest RUN_SERIAL TRUE)

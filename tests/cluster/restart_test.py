@@ -81,6 +81,30 @@ class StoresTest(unittest.TestCase):
         await_ready(*cluster.servers.values())
 
 
+class FirstStartTest(unittest.TestCase):
+    def test_a_client_waits_for_the_first_election(self) -> None:
+        base = self.enterContext(harness.Ports()).base
+        work = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        addresses = [f"127.0.0.1:{base + i}" for i in range(3)]
+        founders = ",".join(f"p{i}={address}" for i, address in enumerate(addresses))
+
+        def launch(i: int) -> Server:
+            member = Server(f"p{i}", [PROGRAMS / "flotilla-pd", f"--name=p{i}", f"--listen={addresses[i]}", f"--data-dir=p{i}",
+                                      f"--status-address=127.0.0.1:{base + 10 + i}", f"--initial-cluster={founders}"],
+                            work / f"p{i}.log", base + i, base + 10 + i)
+            member.launch()
+            self.addCleanup(member.kill)
+            return member
+
+        first, last = launch(0), launch(1)
+        await_that("two members serve", lambda: all("serves at" in member.log.read_text() for member in (first, last)))
+        client = self.enterContext(subprocess.Popen([PROGRAMS / "flotilla", "--pd", ",".join(addresses), "keyspace", "list"],
+                                                    stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True))
+        await_that("the client has been refused", lambda: first.metric("flotilla_rpc_errors_total"))
+        launch(2)
+        self.assertIn("DEFAULT", client.communicate()[0])
+
+
 class MembersTest(unittest.TestCase):
     def test_all_members_have_the_same_options(self):
         ports = self.enterContext(harness.Ports())
