@@ -119,6 +119,7 @@ class NewcomerTest(unittest.TestCase):
         self.addCleanup(run, "docker", "compose", "--file", FOLDER / "compose.yaml", "--env-file", settings, "down", "--volumes",
                         env=variables)
         run(FOLDER / "cluster", "new", "flotilla-second", port, port + 1)
+        self.assertEqual(inspect("flotilla-second-store-3")["State"]["Health"]["Status"], "healthy")
         flotilla("kv", "put", "name", "first")
         second = engine.BUILD / "bin/flotilla", "--pd", f"127.0.0.1:{port}"
         run(*second, "kv", "put", "name", "second")
