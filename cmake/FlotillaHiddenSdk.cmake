@@ -9,7 +9,7 @@ set(sdk_archive ${sdk_lib_dir}/libflotilla_client.a)
 add_library(flotilla_sdk SHARED $<TARGET_OBJECTS:flotilla_client> $<TARGET_OBJECTS:flotilla_query>
   $<TARGET_OBJECTS:flotilla_feed>)
 target_link_libraries(flotilla_sdk PRIVATE flotilla::base flotilla::env flotilla::metrics flotilla::errors
-  flotilla::proto flotilla::tls flotilla::rpc flotilla::pdclient flotilla::sqlite absl::leak_check)
+  flotilla::proto flotilla::tls flotilla::rpc flotilla::pdclient flotilla::sqlite)
 set_target_properties(flotilla_sdk PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${sdk_lib_dir})
 
 set(sdk_libraries)

@@ -4,7 +4,6 @@
 #include <string>
 #include <vector>
 
-#include "absl/debugging/leak_check.h"
 #include "client/feed/follow.h"
 #include "client/sdk/backup_jobs.h"
 #include "client/sdk/boundary_client.h"
@@ -167,7 +166,7 @@ void flotilla_client_v1_stream_wait(Stream* stream, void (*ready)(void*), void* 
 void flotilla_client_v1_stream_close(Stream* stream) {
   const env::LibraryCode library;
   if (!CallGuard::MayRelease(stream->guard.get(), "ChangeStream")) {
-    absl::IgnoreLeak(stream);
+    CallGuard::Leak(stream);
     return;
   }
   stream->feed->Cancel();

@@ -8,7 +8,6 @@
 #include <set>
 #include <utility>
 
-#include "absl/debugging/leak_check.h"
 #include "client/sdk/cluster_connection.h"
 #include "common/base/log.h"
 #include "common/base/status_macros.h"
@@ -19,11 +18,18 @@
 namespace flotilla::client {
 namespace {
 
+struct Leaked {
+  const void* object = nullptr;
+  const Leaked* next = nullptr;
+};
+
 struct HostProcess {
   // It is a child of fork that has inherited connections, and with them gRPC's state, but no
   // threads.
   std::atomic<bool> is_forked{false};
   std::atomic<int> connections{0};
+  // The list has no lock, because a child of fork may have inherited one that is held.
+  std::atomic<const Leaked*> leaked{nullptr};
   Mutex mutex;
   std::set<std::shared_ptr<CallGuard>> stopped_at_exit ABSL_GUARDED_BY(mutex);
 };
@@ -116,7 +122,7 @@ void CallGuard::Close() {
           "a client was destroyed in one of its callbacks, which cannot wait for their own "
           "thread; its connections stay open. Destroy it on another thread");
     }
-    absl::IgnoreLeak(new std::shared_ptr<CallGuard>(shared_from_this()));
+    Leak(new std::shared_ptr<CallGuard>(shared_from_this()));
     return;
   }
   {
@@ -153,6 +159,12 @@ absl::Status CallGuard::CheckBlockingCall(const CallGuard* guard) {
   RETURN_IF_ERROR(CheckCall(guard));
   return guard != nullptr && guard->IsOwnThread() ? internal::BlockingInCallback()
                                                   : absl::OkStatus();
+}
+
+// absl::IgnoreLeak does nothing unless abseil itself was built with the sanitizer.
+void CallGuard::Leak(const void* object) {
+  auto* const entry = new Leaked{object};
+  entry->next = Host().leaked.exchange(entry);
 }
 
 bool CallGuard::MayRelease(const CallGuard* guard, const char* what) {

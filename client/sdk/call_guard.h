@@ -41,6 +41,8 @@ class CallGuard : public std::enable_shared_from_this<CallGuard> {
   static absl::Status CheckBlockingCall(const CallGuard* guard);
   // False: what belongs to the connection must be leaked, because its destructor would use that.
   static bool MayRelease(const CallGuard* guard, const char* what);
+  // Keeps such an object reachable, so that leak checkers do not report it.
+  static void Leak(const void* object);
 
   static std::shared_ptr<const CallGuard> Share(const CallGuard* guard) {
     return guard == nullptr ? nullptr : guard->shared_from_this();

@@ -11,7 +11,6 @@
 #include <utility>
 #include <vector>
 
-#include "absl/debugging/leak_check.h"
 #include "client/sdk/boundary_client.h"
 #include "client/sdk/txn/engine.h"
 #include "client/sdk/txn/inspection.h"
@@ -415,7 +414,7 @@ void flotilla_client_v1_txn_start(TxnEngine* engine, const TxnRequest* request, 
 void flotilla_client_v1_txn_release(TxnHandle* handle) {
   const env::LibraryCode library;
   if (!CallGuard::MayRelease(handle->guard.get(), "transaction or snapshot")) {
-    absl::IgnoreLeak(handle);
+    CallGuard::Leak(handle);
     return;
   }
   if (handle->session != nullptr) handle->session->Abandon();
