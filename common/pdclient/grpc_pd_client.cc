@@ -138,9 +138,11 @@ class GrpcPdClient::PendingCall final : public std::enable_shared_from_this<Pend
     std::unique_ptr<Message> response(empty_response_->New());
     if (shared_->detours != nullptr) {
       constexpr env::Duration kSilence = std::chrono::milliseconds(800);
-      shared_->loop->RunAfter(kSilence, [weak = weak_from_this(), address = leader->address()] {
-        if (const auto self = weak.lock()) self->shared_->detours->OnSilent(address);
-      });
+      shared_->loop->RunAfterListening(kSilence,
+                                       [weak = weak_from_this(), address = leader->address()] {
+                                         if (const auto self = weak.lock())
+                                           self->shared_->detours->OnSilent(address);
+                                       });
     }
     shared_->loop->CallUnary(leader, method_, *request_, std::move(response), options,
                              [self = shared_from_this(), leader](

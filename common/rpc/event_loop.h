@@ -43,6 +43,11 @@ class EventLoop {
   virtual void Post(Task task) = 0;
   // Runs `task` on the loop thread after `delay`, or early when the loop stops.
   virtual void RunAfter(env::Duration delay, Task task) = 0;
+  // RunAfter for a task that takes the lack of an answer for a fault. A loop that is behind first
+  // handles what has arrived, for up to a second more.
+  virtual void RunAfterListening(env::Duration delay, Task task) {
+    RunAfter(delay, std::move(task));
+  }
 
   // The loop is being stopped: what breaks now need not be repaired.
   virtual bool stopping() const = 0;

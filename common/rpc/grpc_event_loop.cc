@@ -33,6 +33,7 @@ constexpr int kNice = -5;
 // After a completion, gRPC's next poll returns without looking at the sockets, and each further
 // one reads only one of them. So many empty polls in a row precede a turn.
 constexpr int kPollsBeforeTurn = 4;
+constexpr env::Duration kLongestListening = std::chrono::seconds(1);
 
 }  // namespace
 
@@ -134,6 +135,14 @@ void GrpcEventLoop::RunAfter(env::Duration delay, Task task) {
   });
 }
 
+void GrpcEventLoop::RunAfterListening(env::Duration delay, Task task) {
+  RunAfter(delay, [this, task = std::move(task)]() mutable {
+    if (timers_.listeners.empty()) timers_.listens_until = clock_->Now() + kLongestListening;
+    timers_.listeners.push_back(std::move(task));
+    timers_.empty_polls = 0;
+  });
+}
+
 bool GrpcEventLoop::Register(Operation* operation) {
   MutexLock lock(mutex_);
   if (stopping_) return false;
@@ -186,12 +195,20 @@ void GrpcEventLoop::Pause() {
   running_.clear();
 }
 
+// gRPC reads the next socket only when all messages of the previous one have been handled. So a
+// flooded loop may leave a server's answers unread for seconds, while its timers run on time.
+void GrpcEventLoop::MaybeRunListeners(bool was_empty) {
+  timers_.empty_polls = was_empty ? timers_.empty_polls + 1 : 0;
+  if (timers_.empty_polls < kPollsBeforeTurn && clock_->Now() < timers_.listens_until) return;
+  for (Task& task : std::exchange(timers_.listeners, {})) std::move(task)();
+}
+
 void GrpcEventLoop::MaybeShutDown() {
   if (!stopping_.load()) return;
   MutexLock lock(mutex_);
   if (shut_down_ || !posted_.empty() || !timers_.waiting.empty() || first_operation_ != nullptr)
     return;
-  if (!pause_.tasks.empty() || !pause_.turns.empty()) return;
+  if (!pause_.tasks.empty() || !pause_.turns.empty() || !timers_.listeners.empty()) return;
   shut_down_ = true;
   queue_->Shutdown();
 }
@@ -231,6 +248,7 @@ void GrpcEventLoop::Run() {
       until = gpr_time_add(gpr_now(GPR_CLOCK_MONOTONIC),
                            gpr_time_from_nanos(left.count(), GPR_TIMESPAN));
     }
+    if (!timers_.listeners.empty()) until = gpr_inf_past(GPR_CLOCK_MONOTONIC);
     if (!pause_.empty()) {
       // Only what is here.
       until = gpr_inf_past(GPR_CLOCK_MONOTONIC);
@@ -260,6 +278,7 @@ void GrpcEventLoop::Run() {
       Pause();
       if (std::exchange(pause_.gathers, false)) poll(nullptr, 0, kGatherTime.count());
     }
+    if (!timers_.listeners.empty()) MaybeRunListeners(next == grpc::CompletionQueue::TIMEOUT);
   }
 }
 

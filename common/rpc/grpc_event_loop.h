@@ -69,6 +69,7 @@ class GrpcEventLoop final : public EventLoop {
 
   void Post(Task task) override;
   void RunAfter(env::Duration delay, Task task) override;
+  void RunAfterListening(env::Duration delay, Task task) override;
   bool stopping() const override { return stopping_.load(); }
   const env::Clock& clock() const override { return *clock_; }
   env::Instant last_backlog() const override { return polls_.backlog_at; }
@@ -124,6 +125,7 @@ class GrpcEventLoop final : public EventLoop {
   void RunPosted();
   void RunDueTimers();
   void Pause();
+  void MaybeRunListeners(bool was_empty);
   // The queue was asked for its next event at `asked_at`.
   void MeasureBacklog(env::Instant asked_at, bool was_empty);
   // Shuts the queue down when the loop is stopping and nothing is left to do.
@@ -169,6 +171,10 @@ class GrpcEventLoop final : public EventLoop {
   struct {
     std::set<Timer> waiting;
     uint64_t next_order = 0;
+    // These are due, and wait for the loop to catch up, but not beyond `listens_until`.
+    std::vector<Task> listeners;
+    env::Instant listens_until;
+    int empty_polls = 0;
   } timers_;
 };
 

@@ -1,11 +1,14 @@
 #include "common/rpc/grpc_event_loop.h"
 
+#include <grpcpp/alarm.h>
+#include <grpcpp/completion_queue.h>
 #include <gtest/gtest.h>
 
 #include <functional>
 #include <optional>
 #include <string>
 
+#include "common/rpc/completion.h"
 #include "tests/common/rpc/loopback.h"
 
 namespace flotilla::rpc {
@@ -49,6 +52,55 @@ TEST_F(GrpcEventLoopTest, WhatWaitsForAPauseIsNotKeptWaitingByALoopThatHasNone) 
 TEST_F(GrpcEventLoopTest, WhatWaitsForAPauseRunsWhenTheLoopStops) {
   Box<bool> ran;
   loop_.Post([&] { loop_.RunBeforeWaiting([ran] { ran.Set(true); }); });
+  loop_.Stop();
+  EXPECT_TRUE(ran.Get());
+}
+
+// It keeps an event in the loop's queue, as a flood of messages does. Loop thread only.
+class Flood final : public Completion {
+ public:
+  explicit Flood(GrpcEventLoop* loop) : loop_(loop) {}
+
+  void Start(int64_t events) {
+    left = events;
+    alarm_.Set(loop_->queue(), gpr_inf_past(GPR_CLOCK_MONOTONIC), HandOver());
+  }
+
+  int64_t left = 0;
+
+ private:
+  void OnCompletion(bool /*ok*/) override {
+    if (--left > 0 && !loop_->stopping()) Start(left);
+  }
+
+  GrpcEventLoop* const loop_;
+  grpc::Alarm alarm_;
+};
+
+// Returns how many of the events were still to come when a timer ran that listens.
+int64_t LeftAfterListening(GrpcEventLoop& loop, int64_t events) {
+  Flood flood(&loop);
+  Box<std::optional<int64_t>> left;
+  loop.Post([&] {
+    flood.Start(events);
+    loop.RunAfterListening({}, [&] { left.Set(flood.left); });
+  });
+  EXPECT_TRUE(left.WaitUntil([](const auto& value) { return value.has_value(); }));
+  loop.Stop();
+  return left.Get().value_or(-1);
+}
+
+TEST_F(GrpcEventLoopTest, ATimerThatListensComesAfterWhatHasArrived) {
+  EXPECT_EQ(LeftAfterListening(loop_, 200), 0);
+}
+
+TEST_F(GrpcEventLoopTest, ATimerThatListensRunsDuringAnEndlessFlood) {
+  EXPECT_GT(LeftAfterListening(loop_, INT64_MAX), 0);
+}
+
+TEST_F(GrpcEventLoopTest, ATimerThatListensRunsWhenTheLoopStops) {
+  Box<bool> ran;
+  loop_.RunAfterListening(std::chrono::hours(1), [ran] { ran.Set(true); });
   loop_.Stop();
   EXPECT_TRUE(ran.Get());
 }
