@@ -26,11 +26,14 @@ void StoreWatch::EndCall(const absl::Status& status) {
   (status.ok() ? has_answered_ : was_wanted_).store(true, std::memory_order_relaxed);
   if (actions_.detours == nullptr) return;
   if (status.ok()) [[likely]] {
-    if (!was_reached_ && !was_reached_.exchange(true))
-      actions_.detours->OnReached(actions_.address);
+    ReportReached();
   } else if (absl::IsUnavailable(status)) {
     actions_.detours->OnRefused(actions_.address);
   }
+}
+
+void StoreWatch::ReportReached() {
+  if (!was_reached_ && !was_reached_.exchange(true)) actions_.detours->OnReached(actions_.address);
 }
 
 void StoreWatch::Reset() {
@@ -39,7 +42,7 @@ void StoreWatch::Reset() {
 }
 
 void StoreWatch::LookLater() {
-  loop_->RunAfter(kWatchInterval, [weak = weak_from_this()] {
+  loop_->RunAfterListening(kWatchInterval, [weak = weak_from_this()] {
     if (const auto self = weak.lock(); self != nullptr && !self->loop_->stopping()) self->Look();
   });
 }
@@ -53,8 +56,10 @@ void StoreWatch::Look() {
     if (open_calls_ == 0 || is_looking_.exchange(true)) return;
   } else if (++quiet_looks_ >= kLooksUntilProbe) {
     if (quiet_looks_ >= kLooksUntilSilent && !is_silent_.exchange(true)) actions_.on_silent();
-    if (is_silent_ && idle_looks_ == 0 && actions_.detours != nullptr)
+    if (is_silent_ && idle_looks_ == 0 && actions_.detours != nullptr) {
+      was_reached_ = false;
       actions_.detours->OnSilent(actions_.address);
+    }
     Probe();
   }
   LookLater();
@@ -66,6 +71,7 @@ void StoreWatch::Probe() {
     self->is_probing_ = false;
     // After any other failure calls fail at once too, and report the cause themselves.
     if (absl::IsDeadlineExceeded(status)) return;
+    if (status.ok() && self->actions_.detours != nullptr) self->ReportReached();
     self->Reset();
   });
 }

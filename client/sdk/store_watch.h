@@ -1,6 +1,7 @@
 // Notices that a store has fallen silent, once for all its regions. After half a second with open
 // calls and no answer it sends a probe, which any running store answers at once. If that takes
-// another half second, the store counts as silent until something arrives from it.
+// another half second, the store counts as silent until something arrives from it. A client that is
+// itself too busy to read its answers waits up to five times as long.
 //
 // Thread-safe.
 #ifndef FLOTILLA_CLIENT_SDK_STORE_WATCH_H_
@@ -43,6 +44,8 @@ class StoreWatch final : public std::enable_shared_from_this<StoreWatch> {
   bool is_silent() const { return is_silent_; }
 
  private:
+  // Tells the detours of the first answer, and of the first one after a silence.
+  void ReportReached();
   void LookLater();
   void Look();
   void Probe();

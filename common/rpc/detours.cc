@@ -107,7 +107,9 @@ void Detours::OnReached(const std::string& address) {
   MutexLock lock(mutex_);
   Way& way = ways_[address];
   way.is_tried = true;
-  way.was_reached |= way.proxy.empty();
+  if (!way.proxy.empty()) return;
+  way.was_reached = true;
+  way.answered_in_race = way.races;
 }
 
 void Detours::OnSilent(const std::string& address) {
@@ -196,7 +198,7 @@ void Detours::Check(const std::shared_ptr<Race>& race, size_t rank) {
     }
     self->Judge(race);
     if (!works) return self->Check(race, rank + 1);
-    self->loop_->RunAfter(hurries ? kRaceGrace / 2 : kRaceGrace, [self, race] {
+    self->loop_->RunAfterListening(hurries ? kRaceGrace / 2 : kRaceGrace, [self, race] {
       race->is_grace_over = true;
       self->Judge(race);
     });
@@ -222,7 +224,9 @@ void Detours::Settle(Race& race, std::string proxy) {
   if (loop_->stopping()) return;
   MutexLock lock(mutex_);
   Way& way = ways_[race.address];
-  way.was_reached = race.states[0] == Race::State::kWorks;
+  // A busy server answers on its old connection long before it has accepted a new one.
+  if (way.answered_in_race == race.number) proxy.clear();
+  way.was_reached = race.states[0] == Race::State::kWorks || way.answered_in_race == race.number;
   way.is_tried = true;
   way.is_racing &= race.number != way.races;
   way.raced_at = loop_->clock().Now();

@@ -43,6 +43,7 @@ class Detours final : public std::enable_shared_from_this<Detours> {
   // It is 0 until the first detour, and grows with each change of a way.
   uint64_t version() const { return version_.load(std::memory_order_relaxed); }
 
+  // It has answered by the present way. If that is the direct one, it wins a race that is running.
   void OnReached(const std::string& address);
   void OnSilent(const std::string& address);
   // A connection has failed or broken.
@@ -60,6 +61,8 @@ class Detours final : public std::enable_shared_from_this<Detours> {
     bool was_reached = false;
     bool is_racing = false;
     uint64_t races = 0;
+    // The last race that had begun when the server answered a call directly.
+    uint64_t answered_in_race = 0;
     env::Instant raced_at = env::Instant::min();
     env::Duration pause{};
     env::Instant worked_at;

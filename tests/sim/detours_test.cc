@@ -36,6 +36,20 @@ TEST_F(DetoursTest, AStoreIsReachedThroughAnotherUntilItsLinkHeals) {
   EXPECT_EQ(ProxyOf(Leader().host()), "");
 }
 
+TEST_F(DetoursTest, AnAnswerOnTheOldConnectionPreventsADetour) {
+  ASSERT_TRUE(Put("value").ok());
+  const std::string leader = Leader().host();
+  cluster_.fabric().CutFromClients(leader);
+  pd().detours()->OnSilent(leader);
+  cluster_.world().RunFor(std::chrono::milliseconds(150));
+  pd().detours()->OnReached(leader);
+  cluster_.world().RunFor(seconds(3));
+  EXPECT_EQ(ProxyOf(leader), "");
+  // That answer does not count for the next silence.
+  EXPECT_EQ(Get(), "value");
+  EXPECT_NE(ProxyOf(leader), "");
+}
+
 TEST_F(DetoursTest, AWriteWhoseAnswerIsLostBehindTheProxyIsUndetermined) {
   CutOffLeader();
   const std::string leader = Leader().host();
