@@ -175,27 +175,28 @@ void BatchStream::Handle(Frame* message, int from, int end, const absl::Status& 
   const env::Instant now = store.clock->Now();
   const bool takes_turns = store.sharing->IsShared(now);
   outstanding_ += static_cast<size_t>(end - from);
-  std::optional<env::WakeGate::Hold> hold;
-  for (int i = from; i < end; ++i) {
-    if ((i - from) % kMaxHeldRequests == 0) hold.reset();
-    std::string& unparsed = *message->mutable_requests(i);
-    auto item = std::make_unique<Item>(this);
-    item->id = message->request_ids(i);
-    item->caller = last_.caller;
-    item->charge.came = item->ticket.last = now;
-    item->charge.bytes = item->request_bytes = unparsed.size();
-    request_bytes_ += unparsed.size();
-    const absl::Status status = Prepare(unparsed, refusal, *item);
-    // Not all of a large message should be there twice.
-    if (message == large_.get()) std::string().swap(unparsed);
-    if (item->method == nullptr) [[unlikely]] {
-      Finish(std::move(item), status);
-    } else if (takes_turns && status.ok()) {
-      backlog_.push_back(std::move(item));
-    } else {
-      if (!hold.has_value() && item->method->is_queued_write())
-        hold.emplace(&store.gates->requests);
-      Start(std::move(item), status);
+  for (int first = from; first < end; first += kMaxHeldRequests) {
+    std::optional<env::WakeGate::Hold> hold;
+    for (int i = first; i < std::min(end, first + kMaxHeldRequests); ++i) {
+      std::string& unparsed = *message->mutable_requests(i);
+      auto item = std::make_unique<Item>(this);
+      item->id = message->request_ids(i);
+      item->caller = last_.caller;
+      item->charge.came = item->ticket.last = now;
+      item->charge.bytes = item->request_bytes = unparsed.size();
+      request_bytes_ += unparsed.size();
+      const absl::Status status = Prepare(unparsed, refusal, *item);
+      // Not all of a large message should be there twice.
+      if (message == large_.get()) std::string().swap(unparsed);
+      if (item->method == nullptr) [[unlikely]] {
+        Finish(std::move(item), status);
+      } else if (takes_turns && status.ok()) {
+        backlog_.push_back(std::move(item));
+      } else {
+        if (!hold.has_value() && item->method->is_queued_write())
+          hold.emplace(&store.gates->requests);
+        Start(std::move(item), status);
+      }
     }
   }
   MaybeAwaitTurn();
