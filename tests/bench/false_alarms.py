@@ -52,7 +52,8 @@ HARDSHIPS = {
     "disks": Hardship("all syncs take 30 ms", sync_us=30_000),
     "zones": Hardship("round trips of 100 ms between stores", link_seconds=0.05),
     "restore": Hardship("during restores", tasks=(restore,)),
-    "build": Hardship("beside two compilers", tasks=(compile_something, compile_something)),
+    "build": Hardship("beside two compilers", tasks=(compile_something,) * 2),
+    "both": Hardship("40,000 in flight beside four compilers", in_flight=40_000, tasks=(compile_something,) * 4),
 }
 
 
@@ -115,7 +116,9 @@ def measure(side: Side, hardship: Hardship, seconds: int) -> None:
                                             "--concurrency", hardship.in_flight, "--duration", f"{seconds}s"))
     # An outlier would still be on probation, which is a finding too.
     side.alarms = max(side.alarms, cluster.pds[0].metric("flotilla_pd_health_findings") +
-                      sum(store.metric("flotilla_raft_resignations_total") for store in cluster.stores))
+                      sum(store.metric("flotilla_raft_resignations_total") for store in cluster.stores) +
+                      sum(server.metric("flotilla_rpc_forwarded_bytes_total") > 0 for server in cluster.servers.values()) +
+                      answer["undetermined"] + answer["errors"])
     wait_until_quiet(pids, 0.2)
     side.rates.append(answer["per_second"])
     side.cpu_us.append(1e6 * usage_of(pids).since(used).cpu_seconds / answer["operations"])
