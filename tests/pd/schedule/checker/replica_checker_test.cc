@@ -14,7 +14,8 @@ using Adding = std::map<StoreId, int>;
 std::optional<Operator> Check(ClusterBuilder& built, uint64_t region, const Adding& adding = {}) {
   built.influence = {};
   for (const auto& [store, count] : adding) {
-    built.influence.stores[store] = {.leaders = 0, .peers = count, .bytes = 0, .adding = count};
+    StoreInfluence& influence = built.influence.stores[store];
+    influence.peers = influence.adding = count;
   }
   std::optional<Operator> op;
   built.Look([&](const ScheduleView& view) {
