@@ -109,7 +109,11 @@ absl::StatusOr<std::string> RunCommand(const std::string& command, const Command
   if (!pid.ok()) return absl::UnavailableError(pid.status().message());
   theirs.Reset();
   const absl::StatusOr<std::string> output = ReadToExitMark(ours.get(), options, must_stop);
-  if (!output.ok()) kill(-*pid, SIGKILL);
+  if (!output.ok()) {
+    // Under an emulator, posix_spawn may return before the shell has its own group.
+    kill(*pid, SIGKILL);
+    kill(-*pid, SIGKILL);
+  }
   waitpid(*pid, nullptr, 0);
   RETURN_IF_ERROR(output.status());
   const size_t end = output->find(kExitMark);
