@@ -32,6 +32,9 @@ class Stage {
   virtual std::optional<Instant> next_deadline() const { return std::nullopt; }
   // For work on which no client waits: on a busy machine it gets what the others leave.
   virtual bool in_background() const { return false; }
+  // Whether the next RunOnce is short and cannot block, so that a LentThread may do it.
+  // Thread-safe.
+  virtual bool is_brief() const { return false; }
 };
 
 // Runs stages. Add all stages, then Start; Stop returns when none runs any more.

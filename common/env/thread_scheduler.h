@@ -1,4 +1,4 @@
-// The production scheduler: one thread a stage.
+// The production scheduler: one thread a stage, and short cuts around it.
 #ifndef FLOTILLA_COMMON_ENV_THREAD_SCHEDULER_H_
 #define FLOTILLA_COMMON_ENV_THREAD_SCHEDULER_H_
 
@@ -9,6 +9,35 @@
 #include "common/env/stage.h"
 
 namespace flotilla::env {
+
+class StageThread;
+
+// Lends the calling thread to the brief stages (Stage::is_brief) that it wakes: they run on it at
+// RunStages or at the end of the scope, and their own threads sleep on. A hand-over between threads
+// costs more than such a run. Meanwhile the thread must not block, because those stages wait for
+// it.
+//
+// Not thread-safe. It has no effect on the stages of a simulation.
+class LentThread {
+ public:
+  LentThread();
+  ~LentThread();
+  LentThread(const LentThread&) = delete;
+  LentThread& operator=(const LentThread&) = delete;
+
+  bool has_stages() const { return !stages_.empty(); }
+  // REQUIRES: the thread holds no lock.
+  void RunStages();
+  // Wakes the own threads of those stages that have meanwhile got too much work.
+  void HandOverLongRuns();
+
+  // For StageThread.
+  void Add(std::shared_ptr<StageThread> stage);
+
+ private:
+  LentThread* const outer_;
+  std::vector<std::shared_ptr<StageThread>> stages_;
+};
 
 class ThreadScheduler final : public Scheduler {
  public:
@@ -22,10 +51,10 @@ class ThreadScheduler final : public Scheduler {
   void Stop() override;
 
  private:
-  class StageThread;
   const Clock* const clock_;
   bool started_ = false;
-  std::vector<std::unique_ptr<StageThread>> threads_;
+  // A LentThread may refer to one after the scheduler has stopped.
+  std::vector<std::shared_ptr<StageThread>> threads_;
 };
 
 }  // namespace flotilla::env

@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/base/check.h"
+#include "common/env/thread_scheduler.h"
 #include "common/errors/region_error.h"
 #include "common/multiraft/command_frame.h"
 
@@ -74,6 +75,8 @@ bool ApplyWorker::RunOnce() {
     for (ApplyTask& task : round.tasks) Handle(task);
     bytes += round.bytes;
   }
+  // The raft workers are woken only after the write, which may block.
+  const env::LentThread lent;
   WriteBatchOut();
   progress_.open_rounds.fetch_sub(taken_.size(), std::memory_order_relaxed);
   taken_.clear();

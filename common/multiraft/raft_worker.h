@@ -1,9 +1,10 @@
 // The stage that owns peers: it drains its inbox, lets each message change its peer, then takes
 // from every touched peer what its node wants done, and hands all of it on in one piece.
 //
-// Thread: its own; a worker owns the groups of its shard (net::ShardOf) for life, so that no peer
-// needs a lock. Place in the pipeline: callers and transport -> RaftWorker -> transport, LogWriter,
-// ApplyWorker -> completions back to RaftWorker.
+// Thread: its own, or for a small round the one that woke it (env::LentThread). A worker owns the
+// groups of its shard (net::ShardOf) for life, so that no peer needs a lock. Place in the pipeline:
+// callers and transport -> RaftWorker -> transport, LogWriter, ApplyWorker -> completions back to
+// RaftWorker.
 #ifndef FLOTILLA_COMMON_MULTIRAFT_RAFT_WORKER_H_
 #define FLOTILLA_COMMON_MULTIRAFT_RAFT_WORKER_H_
 
@@ -46,6 +47,7 @@ class RaftWorker final : public env::Stage {
   std::string_view name() const override { return name_; }
   bool RunOnce() override;
   std::optional<env::Instant> next_deadline() const override { return gatherer_.deadline(); }
+  bool is_brief() const override { return inbox_->is_light(); }
 
  private:
   struct StopRequest {

@@ -2,6 +2,23 @@
 
 namespace flotilla::multiraft {
 
+bool WorkerInbox::TryPush(PeerMessage&& message) {
+  weight_.fetch_add(1, std::memory_order_relaxed);
+  return inbox_.TryPush(std::move(message)) && OnPushed();
+}
+
+void WorkerInbox::Push(PeerMessage&& message) {
+  // A tick visits all groups, and the other rare messages may have to wait for the engines.
+  size_t weight = kLightWeight + 1;
+  if (const auto* persisted = std::get_if<Persisted>(&message)) weight = persisted->appends.size();
+  if (const auto* applied = std::get_if<AppliedGroups>(&message)) weight = applied->groups.size();
+  weight_.fetch_add(weight, std::memory_order_relaxed);
+  inbox_.PushCompletion(std::move(message));
+  // The earlier messages may be waiting for a lent thread, on which no tick should depend.
+  if (weight > kLightWeight && waker_ != nullptr) waker_->Wake();
+  OnPushed();
+}
+
 void WorkerInbox::Close() {
   is_closed_.store(true);
   AnswerAll();

@@ -23,27 +23,27 @@ class WorkerInbox {
   WorkerInbox(size_t capacity, uint64_t max_received_bytes)
       : capacity_(capacity), max_received_bytes_(max_received_bytes), inbox_(2 * capacity) {}
 
-  void SetWaker(env::Waker* waker) { inbox_.SetWaker(waker); }
+  void SetWaker(env::Waker* waker) {
+    waker_ = waker;
+    inbox_.SetWaker(waker);
+  }
 
   // False, and `message` untouched, when too many requests wait.
   [[nodiscard]] bool TryPushRequest(PeerMessage&& message) {
     if (requests_.load(std::memory_order_relaxed) >= capacity_) return false;
     requests_.fetch_add(1, std::memory_order_relaxed);
-    return inbox_.TryPush(std::move(message)) && OnPushed();
+    return TryPush(std::move(message));
   }
   // False, and `message` untouched, when too much waits.
   [[nodiscard]] bool TryPushReceived(PeerMessage&& message, uint64_t bytes) {
     if (received_bytes_.load(std::memory_order_relaxed) > max_received_bytes_) return false;
     received_bytes_.fetch_add(bytes, std::memory_order_relaxed);
-    return inbox_.TryPush(std::move(message)) && OnPushed();
+    return TryPush(std::move(message));
   }
-  void Push(PeerMessage&& message) {
-    inbox_.PushCompletion(std::move(message));
-    OnPushed();
-  }
+  void Push(PeerMessage&& message);
   // At most one tick waits: a worker that is late does not count time twice.
   void PushTick() {
-    if (missed_ticks_.fetch_add(1) == 0) inbox_.PushCompletion(TickAll{});
+    if (missed_ticks_.fetch_add(1) == 0) Push(TickAll{});
   }
   // The ticks since the worker last took its messages.
   uint32_t missed_ticks() const { return missed_ticks_.load(std::memory_order_relaxed); }
@@ -53,6 +53,9 @@ class WorkerInbox {
   void Close();
 
   size_t size() const { return inbox_.size(); }
+  // Whether only ordinary traffic waits, and so little that a hand-over would be a good part of
+  // its cost.
+  bool is_light() const { return weight_.load(std::memory_order_relaxed) <= kLightWeight; }
 
   // Moves all that waits to `out`, which must be empty.
   void TakeAll(std::vector<PeerMessage>& out) {
@@ -61,10 +64,15 @@ class WorkerInbox {
     requests_.store(0, std::memory_order_relaxed);
     received_bytes_.store(0, std::memory_order_relaxed);
     missed_ticks_.store(0);
+    weight_.store(0, std::memory_order_relaxed);
     inbox_.TakeAll(out);
   }
 
  private:
+  // A message for one group weighs 1.
+  static constexpr size_t kLightWeight = 64;
+
+  bool TryPush(PeerMessage&& message);
   // A message that Close did not see is answered by the thread that pushed it: the second of the
   // two to reach the inbox notices the first.
   bool OnPushed() {
@@ -78,7 +86,9 @@ class WorkerInbox {
   std::atomic<size_t> requests_{0};
   std::atomic<uint64_t> received_bytes_{0};
   std::atomic<uint32_t> missed_ticks_{0};
+  std::atomic<size_t> weight_{0};
   std::atomic<bool> is_closed_{false};
+  env::Waker* waker_ = nullptr;
   env::Inbox<PeerMessage> inbox_;
 };
 

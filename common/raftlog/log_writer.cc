@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "common/env/thread_scheduler.h"
 
 namespace flotilla::raftlog {
 
@@ -154,6 +155,7 @@ void LogWriter::WriteOut(size_t first, size_t last, uint64_t bytes) {
     metrics_->sync_seconds.Observe(env::Seconds(end - start));
     metrics_->batch_writes.Observe(static_cast<double>(last - first));
   }
+  const env::LentThread lent;
   for (size_t i = first; i < last; ++i) {
     if (taken_[i].on_durable) std::move(taken_[i].on_durable)();
   }

@@ -117,15 +117,16 @@ void GrpcEventLoop::KeepUntilStopped(std::shared_ptr<void> object) {
 }
 
 void GrpcEventLoop::Post(Task task) {
-  MutexLock lock(mutex_);
-  if (shut_down_) return;
-  posted_.push_back(std::move(task));
-  has_posted_.store(true);
-  if (polling_.load() && !wake_armed_) {
-    wake_armed_ = true;
-    // In the past: an alarm set to "now" fires up to a millisecond late.
-    wake_alarm_->Set(queue_.get(), gpr_inf_past(GPR_CLOCK_MONOTONIC), wake_completion_->HandOver());
+  {
+    MutexLock lock(mutex_);
+    if (shut_down_) return;
+    posted_.push_back(std::move(task));
+    has_posted_.store(true);
+    if (!polling_.load() || std::exchange(wake_armed_, true)) return;
   }
+  // Without the lock, because the loop often takes this thread's core at once, and needs the lock.
+  // In the past: an alarm set to "now" fires up to a millisecond late.
+  wake_alarm_->Set(queue_.get(), gpr_inf_past(GPR_CLOCK_MONOTONIC), wake_completion_->HandOver());
 }
 
 void GrpcEventLoop::RunAfter(env::Duration delay, Task task) {
@@ -183,13 +184,14 @@ void GrpcEventLoop::RunDueTimers() {
   }
 }
 
-void GrpcEventLoop::Pause() {
+void GrpcEventLoop::Pause(env::LentThread& lent) {
   for (size_t served = 0; !pause_.turns.empty();) {
     const size_t requests = pause_.turns.next_cost();
     if (served > 0 && served + requests > kRequestsOfTurn) break;
     served += requests;
     pause_.turns.Pop()();
   }
+  lent.RunStages();
   running_.swap(pause_.tasks);
   for (Task& task : running_) std::move(task)();
   running_.clear();
@@ -209,6 +211,8 @@ void GrpcEventLoop::MaybeShutDown() {
   if (shut_down_ || !posted_.empty() || !timers_.waiting.empty() || first_operation_ != nullptr)
     return;
   if (!pause_.tasks.empty() || !pause_.turns.empty() || !timers_.listeners.empty()) return;
+  // The alarm may not have been set yet, which needs the queue.
+  if (wake_armed_) return;
   shut_down_ = true;
   queue_->Shutdown();
 }
@@ -234,12 +238,15 @@ void GrpcEventLoop::MeasureBacklog(env::Instant asked_at, bool was_empty) {
 }
 
 void GrpcEventLoop::Run() {
+  // The stages that a burst of events has woken run once, after all of them.
+  env::LentThread lent;
   int events_first = 0;
   int empty_polls = 0;
   while (true) {
     if (has_posted_.load()) RunPosted();
     if (!timers_.waiting.empty()) RunDueTimers();
     MaybeShutDown();
+    if (lent.has_stages()) lent.HandOverLongRuns();
 
     gpr_timespec until = gpr_inf_future(GPR_CLOCK_MONOTONIC);
     if (!timers_.waiting.empty()) {
@@ -249,12 +256,12 @@ void GrpcEventLoop::Run() {
                            gpr_time_from_nanos(left.count(), GPR_TIMESPAN));
     }
     if (!timers_.listeners.empty()) until = gpr_inf_past(GPR_CLOCK_MONOTONIC);
-    if (!pause_.empty()) {
+    if (!pause_.empty() || lent.has_stages()) {
       // Only what is here.
       until = gpr_inf_past(GPR_CLOCK_MONOTONIC);
       if (++events_first > kMaxEventsFirst) {
         events_first = 0;
-        Pause();
+        Pause(lent);
         continue;
       }
     }
@@ -275,7 +282,7 @@ void GrpcEventLoop::Run() {
       empty_polls = 0;
     } else if (pause_.turns.empty() || ++empty_polls >= kPollsBeforeTurn) {
       events_first = empty_polls = 0;
-      Pause();
+      Pause(lent);
       if (std::exchange(pause_.gathers, false)) poll(nullptr, 0, kGatherTime.count());
     }
     if (!timers_.listeners.empty()) MaybeRunListeners(next == grpc::CompletionQueue::TIMEOUT);

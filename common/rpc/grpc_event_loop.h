@@ -16,6 +16,7 @@
 
 #include "common/base/mutex.h"
 #include "common/env/clock.h"
+#include "common/env/thread_scheduler.h"
 #include "common/rpc/event_loop.h"
 #include "common/rpc/stream.h"
 
@@ -124,7 +125,7 @@ class GrpcEventLoop final : public EventLoop {
   void Run();
   void RunPosted();
   void RunDueTimers();
-  void Pause();
+  void Pause(env::LentThread& lent);
   void MaybeRunListeners(bool was_empty);
   // The queue was asked for its next event at `asked_at`.
   void MeasureBacklog(env::Instant asked_at, bool was_empty);
@@ -156,7 +157,8 @@ class GrpcEventLoop final : public EventLoop {
   std::vector<Task> posted_ ABSL_GUARDED_BY(mutex_);
   std::vector<std::shared_ptr<void>> kept_ ABSL_GUARDED_BY(mutex_);
   Operation* first_operation_ ABSL_GUARDED_BY(mutex_) = nullptr;
-  std::unique_ptr<grpc::Alarm> wake_alarm_ ABSL_GUARDED_BY(mutex_);
+  // It belongs to the thread that has set `wake_armed_`.
+  std::unique_ptr<grpc::Alarm> wake_alarm_;
   std::unique_ptr<WakeCompletion> wake_completion_;
 
   // Loop thread only.

@@ -46,7 +46,9 @@ CODE = [
     Ban("singleton", r"(?<!UnitTest::)\bGetInstance\b|\bSingleton\b|\bInstance\s*\(\s*\)", "an object passed by constructor"),
     Ban("thread-local", r"\bthread_local\b", "state of the stage or object that owns it",
         # RocksDB passes nothing of a caller on to its files, a priority belongs to its thread, and operator new has no object.
-        ("common/engine/read_attempt.cc", "common/env/process.cc", "common/allocator/heap_samples.cc")),
+        # A waker knows nothing of its caller.
+        ("common/engine/read_attempt.cc", "common/env/process.cc", "common/allocator/heap_samples.cc",
+         "common/env/thread_scheduler.cc")),
     Ban("assert", r"(?<![\w.])assert\s*\(", "CHECK of common/base/check.h: on in release too"),
     # A simulated process ends in the midst of what it does, which has no answer to go on with. Operator new must throw.
     Ban("throw", r"\bthrow\b", "absl::Status", ("tests/sim/node/process.h", "common/allocator/heap_samples.cc")),

@@ -61,6 +61,41 @@ TEST(WorkerInboxTest, OneTickWaitsAtMost) {
   EXPECT_EQ(taken.size(), 1u);
 }
 
+TEST(WorkerInboxTest, OnlyALittleOrdinaryTrafficIsLight) {
+  WorkerInbox inbox(1000, kBytes);
+  const auto is_light_with = [&inbox](PeerMessage message) {
+    inbox.Push(std::move(message));
+    const bool is_light = inbox.is_light();
+    std::vector<PeerMessage> taken;
+    inbox.TakeAll(taken);
+    return is_light;
+  };
+  EXPECT_TRUE(is_light_with(Persisted{std::vector<PersistedAppend>(8)}));
+  EXPECT_FALSE(is_light_with(Persisted{std::vector<PersistedAppend>(1000)}));
+  EXPECT_FALSE(is_light_with(AppliedGroups{std::vector<GroupApplied>(1000)}));
+  EXPECT_FALSE(is_light_with(TickAll{}));
+  EXPECT_FALSE(is_light_with(StartGroup{}));
+  ASSERT_TRUE(inbox.TryPushRequest(Request()) && inbox.TryPushReceived(FromNetwork(), 0));
+  EXPECT_TRUE(inbox.is_light());
+  while (inbox.TryPushRequest(Request())) {
+  }
+  EXPECT_FALSE(inbox.is_light());
+}
+
+// The first wake-up may have gone to a lent thread that has stalled since.
+TEST(WorkerInboxTest, ATickWakesTheWorkerAgain) {
+  struct Wakes final : env::Waker {
+    void Wake() override { ++count; }
+    int count = 0;
+  } wakes;
+  WorkerInbox inbox(10, kBytes);
+  inbox.SetWaker(&wakes);
+  ASSERT_TRUE(inbox.TryPushRequest(Request()) && inbox.TryPushRequest(Request()));
+  EXPECT_EQ(wakes.count, 1);
+  inbox.PushTick();
+  EXPECT_EQ(wakes.count, 2);
+}
+
 TEST(WorkerInboxTest, AClosedOneAnswersWhoWaitsAndWhoComesLater) {
   WorkerInbox inbox(10, kBytes);
   std::vector<absl::Status> answers;

@@ -34,6 +34,32 @@ TEST_F(GrpcEventLoopTest, WhatWaitsForAPauseComesAfterWhatIsThere) {
   EXPECT_EQ(order.Get(), "ABC");
 }
 
+TEST_F(GrpcEventLoopTest, ABriefStageThatTheLoopWakesRunsOnIt) {
+  struct Brief final : env::Stage {
+    std::string_view name() const override { return "brief"; }
+    bool is_brief() const override { return true; }
+    bool RunOnce() override {
+      on_loop.Set(loop->InLoopThread());
+      return false;
+    }
+    GrpcEventLoop* loop = nullptr;
+    Box<std::optional<bool>> on_loop;
+  } stage;
+  stage.loop = &loop_;
+  env::ThreadScheduler scheduler(&clock_);
+  env::Waker* const waker = scheduler.Add(&stage);
+  scheduler.Start();
+  // The stage's own thread takes the wake-ups that come before it sleeps.
+  const env::Instant give_up = clock_.Now() + kTestDeadline;
+  do {
+    ASSERT_LT(clock_.Now(), give_up);
+    stage.on_loop.Set(std::nullopt);
+    loop_.Post([waker] { waker->Wake(); });
+    ASSERT_TRUE(stage.on_loop.WaitUntil([](const auto& ran) { return ran.has_value(); }));
+  } while (stage.on_loop.Get() != true);
+  loop_.Stop();
+}
+
 TEST_F(GrpcEventLoopTest, WhatWaitsForAPauseIsNotKeptWaitingByALoopThatHasNone) {
   Box<std::optional<int>> rounds_before;
   int rounds = 0;  // Loop thread.
