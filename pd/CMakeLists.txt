@@ -8,5 +8,6 @@ pkg_check_modules(curl REQUIRED IMPORTED_TARGET libcurl)
 target_link_libraries(flotilla_pd_core PRIVATE PkgConfig::curl)
 
 add_executable(flotilla-pd main.cc)
-target_link_libraries(flotilla-pd PRIVATE flotilla::pd_core flotilla_warnings flotilla_heap_samples)
+target_link_libraries(flotilla-pd PRIVATE flotilla::pd_core flotilla_warnings flotilla_heap_samples
+  flotilla_window_credit)
 install(TARGETS flotilla-pd RUNTIME COMPONENT programs)

@@ -24,5 +24,6 @@ foreach(folder coprocessor import)
 endforeach()
 
 add_executable(flotilla-store main.cc)
-target_link_libraries(flotilla-store PRIVATE flotilla::store_core flotilla_warnings flotilla_allocator flotilla_heap_samples)
+target_link_libraries(flotilla-store PRIVATE flotilla::store_core flotilla_warnings flotilla_allocator flotilla_heap_samples
+  flotilla_window_credit)
 install(TARGETS flotilla-store RUNTIME COMPONENT programs)
