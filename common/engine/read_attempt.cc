@@ -15,14 +15,15 @@ ReadAttempt::ReadAttempt(Reach reach, uint64_t max_bytes)
 
 ReadAttempt::~ReadAttempt() { current_attempt = outer_; }
 
-bool ReadAttempt::MayUseDisk() {
-  return current_attempt == nullptr || current_attempt->reach_ == Reach::kDisk;
+ReadAttempt::Reach ReadAttempt::CurrentReach() {
+  return current_attempt == nullptr ? Reach::kDisk : current_attempt->reach_;
 }
 
 bool ReadAttempt::HasFailed() { return current_attempt != nullptr && current_attempt->has_failed_; }
 
 absl::Status ReadAttempt::OnMiss() {
-  if (current_attempt != nullptr) current_attempt->has_failed_ = true;
+  if (current_attempt != nullptr)
+    current_attempt->has_failed_ = current_attempt->has_missed_ = true;
   return absl::UnavailableError("the data are not in memory");
 }
 

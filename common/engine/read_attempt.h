@@ -16,7 +16,8 @@ namespace flotilla::engine {
 
 class ReadAttempt {
  public:
-  enum class Reach { kMemory, kDisk };
+  // A read that misses the page cache makes the kernel fetch the data, without waiting for them.
+  enum class Reach { kMemory, kPageCache, kDisk };
 
   // `max_bytes` limits the values that gets return, all together.
   explicit ReadAttempt(Reach reach, uint64_t max_bytes = UINT64_MAX);
@@ -26,9 +27,12 @@ class ReadAttempt {
 
   // A read has met a limit, so whatever was computed from the reads must be dropped.
   bool has_failed() const { return has_failed_; }
+  // That limit was the reach.
+  bool has_missed() const { return has_missed_; }
 
   // These are about the calling thread's attempt. Without one, nothing is limited.
-  static bool MayUseDisk();
+  static Reach CurrentReach();
+  static bool MayUseDisk() { return CurrentReach() == Reach::kDisk; }
   static bool HasFailed();
   // An engine returns this error for a read that needs the disk and may not use it.
   static absl::Status OnMiss();
@@ -40,6 +44,7 @@ class ReadAttempt {
   const Reach reach_;
   uint64_t bytes_left_;
   bool has_failed_ = false;
+  bool has_missed_ = false;
 };
 
 // Marks the time in which the calling thread waits for the disk, so that its pool can give the core

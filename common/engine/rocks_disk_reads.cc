@@ -106,6 +106,9 @@ class WatchedFileSystem final : public rocksdb::FileSystemWrapper {
   IOStatus NewRandomAccessFile(const std::string& path, const rocksdb::FileOptions& options,
                                std::unique_ptr<rocksdb::FSRandomAccessFile>* result,
                                IODebugContext* debug) override {
+    // Opening may wait for the disk, and a table whose first reads fail would be opened in vain.
+    if (ReadAttempt::CurrentReach() == ReadAttempt::Reach::kPageCache)
+      return IOStatus::IOError(std::string(ReadAttempt::OnMiss().message()));
     // The scrub asks for direct I/O, which RocksDB's own files implement.
     if (options.use_direct_reads)
       return target()->NewRandomAccessFile(path, options, result, debug);

@@ -182,7 +182,8 @@ class RocksKvEngine::RocksSnapshot final : public Snapshot {
       read.snapshot = static_cast<const RocksSnapshot*>(options.snapshot)->snapshot_;
     }
     read.fill_cache = options.fill_cache;
-    if (!ReadAttempt::MayUseDisk()) read.read_tier = rocksdb::kBlockCacheTier;
+    if (ReadAttempt::CurrentReach() == ReadAttempt::Reach::kMemory)
+      read.read_tier = rocksdb::kBlockCacheTier;
     return read;
   }
 
@@ -312,6 +313,7 @@ absl::StatusOr<bool> RocksKvEngine::GetTo(ColumnFamily cf, std::string_view key,
   const rocksdb::Status status = db_->Get(read, handle(cf), ToSlice(key), &pinned);
   if (status.IsNotFound()) return false;
   if (status.IsIncomplete()) return ReadAttempt::OnMiss();
+  if (status.IsIOError() && ReadAttempt::HasFailed()) return ReadAttempt::OnMiss();
   if (!status.ok()) {
     return OutcomeOf("data engine: read of key " + KeyInHex(key), status);
   }

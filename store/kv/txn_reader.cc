@@ -116,12 +116,13 @@ void TxnReader::Serve(TxnRead read, absl::StatusOr<ReadPermit> permit) {
   }
   const ReadOrder order(store_.reader->DeadlineOf(*read.context), read.ticket);
   if (read.serve != nullptr) {
-    ReadExecutor* const executor = store_.ExecutorForKeys(read.is_heavy);
+    const bool is_heavy = read.is_heavy;
     rpc::Done done = std::move(read.done);
     auto serve = [this, read = std::move(read), permit = *std::move(permit)]() mutable {
       return ServeNow(read, permit);
     };
-    return executor->Run(order, ReadKeys(store_.in_flight, std::move(serve)), std::move(done));
+    return store_.ExecutorForKeys(is_heavy)->Run(
+        order, ReadKeys(store_.in_flight, is_heavy, std::move(serve)), std::move(done));
   }
   ReadExecutor* const executor = read.executor == nullptr ? store_.executor : read.executor;
   RangeRead range{*std::move(permit), order, read.is_heavy, nullptr, std::move(read.done)};

@@ -53,25 +53,31 @@ class SnapshotJob final : public RangeJob {
   std::unique_ptr<RangeJob> job_;
 };
 
-// If the values exceed the allowance, the job counts as large. Its second step then comes when the
+// The first step only starts the disk's read, and other reads have their turns meanwhile. A fast
+// disk has then answered, so one thread overlaps many reads without sleeping for each.
+//
+// If the values exceed the allowance, the job counts as large. Its next step then comes when the
 // executor has room for a large answer.
 class KeysJob final : public RangeJob {
  public:
-  KeysJob(const rpc::InFlight* room, absl::AnyInvocable<absl::Status()> read)
-      : room_(room), read_(std::move(read)) {}
+  KeysJob(const rpc::InFlight* room, ReadAttempt::Reach first_reach,
+          absl::AnyInvocable<absl::Status()> read)
+      : room_(room), read_(std::move(read)), reach_(first_reach) {}
 
   absl::Status Step(engine::Budget&) override {
     if (is_large_) return read_();
-    const ReadAttempt attempt(ReadAttempt::Reach::kDisk, Allowance(room_, 2 * kLargeAnswerBytes));
+    const ReadAttempt attempt(std::exchange(reach_, ReadAttempt::Reach::kDisk),
+                              Allowance(room_, 2 * kLargeAnswerBytes));
     absl::Status status = read_();
-    is_large_ = attempt.has_failed();
-    return is_large_ ? engine::Paused() : status;
+    is_large_ = attempt.has_failed() && !attempt.has_missed();
+    return attempt.has_failed() ? engine::Paused() : status;
   }
   uint64_t held_bytes() const override { return is_large_ ? 2 * kLargeAnswerBytes : 0; }
 
  private:
   const rpc::InFlight* const room_;
   absl::AnyInvocable<absl::Status()> read_;
+  ReadAttempt::Reach reach_;
   bool is_large_ = false;
 };
 
@@ -106,9 +112,10 @@ std::optional<absl::Status> TryReadKeys(const rpc::InFlight* room,
   return status;
 }
 
-std::unique_ptr<RangeJob> ReadKeys(const rpc::InFlight* room,
+std::unique_ptr<RangeJob> ReadKeys(const rpc::InFlight* room, bool is_heavy,
                                    absl::AnyInvocable<absl::Status()> read) {
-  return std::make_unique<KeysJob>(room, std::move(read));
+  return std::make_unique<KeysJob>(
+      room, is_heavy ? ReadAttempt::Reach::kDisk : ReadAttempt::Reach::kPageCache, std::move(read));
 }
 
 }  // namespace flotilla::store

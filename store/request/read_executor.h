@@ -63,7 +63,8 @@ void ReadRange(const engine::KvEngine* engine, ReadExecutor* executor, RangeRead
 // Returns nothing if the read has to be repeated with ReadKeys.
 std::optional<absl::Status> TryReadKeys(const rpc::InFlight* room,
                                         absl::FunctionRef<absl::Status()> read);
-std::unique_ptr<RangeJob> ReadKeys(const rpc::InFlight* room,
+// `is_heavy`: the read has so many keys that it is not repeated for the sake of one.
+std::unique_ptr<RangeJob> ReadKeys(const rpc::InFlight* room, bool is_heavy,
                                    absl::AnyInvocable<absl::Status()> read);
 
 }  // namespace flotilla::store

@@ -160,7 +160,7 @@ bool ReadLane::RunTurn(Worker& worker) {
   engine::Budget budget = ReadQueue::kTurn;
   absl::Status status = Step(*read, budget);
   if (engine::IsPaused(status)) {
-    if (Requeue(worker, *read)) return true;
+    if (Requeue(worker, *read, budget)) return true;
     status = errors::ServerIsBusy("too many long reads are running", kBackoffMs);
   }
   // The turn includes the answer: a large one is serialized here, and then counts as in flight.
@@ -187,7 +187,7 @@ absl::Status ReadLane::Step(Read& read, engine::Budget& budget) {
   return read.job == nullptr ? absl::OkStatus() : read.job->Step(budget);
 }
 
-bool ReadLane::Requeue(Worker& worker, Read& read) {
+bool ReadLane::Requeue(Worker& worker, Read& read, const engine::Budget& spent) {
   const auto is_long = [](ReadQueue::Line line) {
     return line == ReadQueue::Line::kLong || line == ReadQueue::Line::kLarge;
   };
@@ -195,6 +195,7 @@ bool ReadLane::Requeue(Worker& worker, Read& read) {
   MutexLock lock(mutex_);
   const size_t max_long = options_.has_only_keys ? kMaxWaiting : kMaxLong;
   if (becomes_long && queue_.long_or_large_reads() >= max_long) return false;
+  if (options_.has_only_keys && read.turns == 1) queue_.OnShortRead(spent);
   queue_.Requeue(std::move(read));
   EndTurn(worker);
   return true;

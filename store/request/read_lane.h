@@ -76,7 +76,7 @@ class ReadLane final : public ReadExecutor {
   std::optional<Read> TakeTurn(Worker& worker);
   absl::Status Step(Read& read, engine::Budget& budget);
   // False: too many reads are long already, and `read` is still the caller's.
-  bool Requeue(Worker& worker, Read& read);
+  bool Requeue(Worker& worker, Read& read, const engine::Budget& spent);
   void Finish(Read& read, absl::Status status);
   void EndTurn(Worker& worker) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void OnWaitBegun(Worker& worker, bool is_large);

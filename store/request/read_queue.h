@@ -53,8 +53,8 @@ class ReadQueue {
   bool HasTurn(Cores cores) const;
   // A read whose deadline has passed is returned whatever `cores` says: its turn ends it.
   std::optional<Read> Take(env::Instant now, Cores cores);
-  // A new read has ended in its first turn. Such reads follow each other until they have done the
-  // work of one turn together.
+  // A new read has ended in its first turn, or has only started to read from the disk. Such reads
+  // follow each other until they have done the work of one turn together.
   void OnShortRead(const engine::Budget& spent);
   // The line for a read that has paused.
   static Line LineFor(const Read& read);

@@ -118,7 +118,8 @@ void RequestRunner::Read(const Request& request, Response* response, const absl:
         }
         store_.ExecutorForKeys(heavy)->Run(
             order,
-            ReadKeys(store_.in_flight, [fill, held = *std::move(permit)] { return fill(held); }),
+            ReadKeys(store_.in_flight, heavy,
+                     [fill, held = *std::move(permit)] { return fill(held); }),
             [response, done = std::move(done)](const absl::Status& status) mutable {
               Reply(status, response, std::move(done));
             });

@@ -228,7 +228,7 @@ void TxnScheduler::Evaluate(TaskPtr task, const ReadPermit& permit,
     return Conclude(std::move(task), permit, *decided);
   const ReadOrder order(task->deadline, task->command.ticket);
   store_.ExecutorForKeys(/*is_heavy=*/is_bulk)
-      ->Run(order, ReadKeys(room, decide),
+      ->Run(order, ReadKeys(room, is_bulk, decide),
             [this, permit, task = std::move(task)](const absl::Status& decided) mutable {
               Conclude(std::move(task), permit, decided);
             });

@@ -11,6 +11,7 @@
 #include <string>
 
 #include "common/base/check.h"
+#include "common/base/file_descriptor.h"
 #include "common/engine/rocks_kv_engine.h"
 #include "common/engine/rocks_options.h"
 
@@ -124,6 +125,40 @@ TEST_F(ReadAttemptTest, MetadataAreAlwaysInMemory) {
   expect_in_memory("after a compaction");
   Reopen();
   expect_in_memory("after a restart");
+}
+
+// Whether the page cache has the data is the kernel's choice, so either outcome is right.
+TEST_F(ReadAttemptTest, AMissOfThePageCacheNeitherWaitsNorGivesAnOlderValue) {
+  struct NoWaits final : DiskWait::Listener {
+    void OnWaitBegun(bool /*is_large*/) override { ADD_FAILURE(); }
+    void OnWaitEnded() override {}
+  } no_waits;
+  options_.max_open_files = 20;
+  Reopen();
+  CHECK(engine_->db().SetOptions({{"disable_auto_compactions", "true"}}).ok());
+  const auto key = [](int i) { return "k" + std::to_string(i); };
+  constexpr int kTables = 30;
+  for (int i = 0; i < kTables; ++i) {
+    Put(key(i), "new");
+    Put(key(i + 1), "old");
+    CHECK_OK(engine_->Flush());
+  }
+  for (const auto& entry : std::filesystem::directory_iterator(root_)) {
+    const FileDescriptor file(open(entry.path().c_str(), O_RDONLY | O_CLOEXEC));
+    posix_fadvise(file.get(), 0, 0, POSIX_FADV_DONTNEED);
+  }
+  int misses = 0;
+  for (int i = 0; i < kTables; ++i) {
+    {
+      const DiskWait::Watch watch(&no_waits);
+      const ReadAttempt attempt(Reach::kPageCache);
+      const auto value = engine_->Get(ColumnFamily::kDefault, key(i));
+      EXPECT_TRUE(attempt.has_missed() || (value.ok() && *value == "new")) << i;
+      misses += attempt.has_missed() ? 1 : 0;
+    }
+    EXPECT_EQ(Try(key(i), Reach::kDisk), "new") << i;
+  }
+  EXPECT_GT(misses, 0) << "a table that is not open is always a miss";
 }
 
 TEST_F(ReadAttemptTest, AReadOfTheDiskIsReportedAsAWait) {

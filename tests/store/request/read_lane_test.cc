@@ -291,7 +291,7 @@ class OverlapTest : public ReadLaneTest {
       return absl::OkStatus();
     };
     for (int i = 0; i < 10; ++i) {
-      lane.Run(clock_.Now() + seconds(1), ReadKeys(nullptr, read),
+      lane.Run(clock_.Now() + seconds(1), ReadKeys(nullptr, /*is_heavy=*/false, read),
                [&](const absl::Status& status) { ended += status.ok() ? 1 : 0; });
     }
     while (workers.all[0]->RunOnce()) {
@@ -305,6 +305,33 @@ class OverlapTest : public ReadLaneTest {
 TEST_F(OverlapTest, OnlyAsManyComputeAsThereAreCores) { EXPECT_EQ(MostAtOnce(false), 1); }
 TEST_F(OverlapTest, AReadThatWaitsForTheDiskLeavesItsCore) { EXPECT_EQ(MostAtOnce(true), 4); }
 TEST_F(OverlapTest, FewWaitForLargeValuesAtOnce) { EXPECT_EQ(MostAtOnce(true, true), 3); }
+
+TEST_F(ReadLaneTest, OneThreadStartsManyReadsOfTheDiskBeforeItWaitsForOne) {
+  using engine::ReadAttempt;
+  ReadLane lane(&clock_, &in_flight_, {.has_only_keys = true});
+  Stages workers;
+  lane.AddStages(workers);
+  // A read that has only started is an "s", and one that may wait a "w".
+  const auto order_of = [&](size_t reads, bool is_heavy) {
+    std::string order;
+    const auto read = [&order] {
+      order += ReadAttempt::MayUseDisk() ? 'w' : 's';
+      return ReadAttempt::MayUseDisk() ? absl::OkStatus() : ReadAttempt::OnMiss();
+    };
+    for (size_t i = 0; i < reads; ++i) {
+      lane.Run(clock_.Now() + seconds(1), ReadKeys(nullptr, is_heavy, read),
+               [](const absl::Status& status) { EXPECT_TRUE(status.ok()) << status; });
+    }
+    while (workers.all[0]->RunOnce()) {
+    }
+    return order;
+  };
+  constexpr size_t kDepth = ReadQueue::kMaxBegun;
+  EXPECT_EQ(order_of(kDepth + 2, false),
+            std::string(kDepth, 's') + "wsws" + std::string(kDepth, 'w'));
+  EXPECT_EQ(order_of(1, false), "sw");
+  EXPECT_EQ(order_of(2, true), "ww");
+}
 
 TEST_F(ReadLaneTest, ThreadsServeOtherReadsWhileSomeHang) {
   constexpr int kHung = 7;
