@@ -1,9 +1,12 @@
 #include "store/core_options.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <chrono>
 
 #include "absl/strings/str_cat.h"
+#include "common/multiraft/log_truncation.h"
 #include "common/rpc/process.h"
 #include "store/cpu_budget.h"
 #include "store/memory_budget.h"
@@ -154,6 +157,18 @@ raftlog::MigratingLogOptions LogOptionsOf(const StoreConfig& config) {
   log.segments.segment_bytes = std::max(std::min(config.storage.log_memtable_bytes, 8 * kMiB),
                                         std::min(TotalLogBytesOf(config) / 128, kGiB));
   return log;
+}
+
+std::string DescribeUnusedMemtable(const StoreConfig& config) {
+  const uint64_t memtable = config.storage.memtable_bytes;
+  const uint64_t flushed_at =
+      multiraft::ReplayLimit(HostConfigOf(config), {.preferred_bytes = memtable}, UINT64_MAX);
+  if (memtable <= std::max(flushed_at, kMaxDefaultMemtable)) return "";
+  return fmt::format(
+      "storage.memtable is {} MiB, but flushes start after {} MiB of log; to use it, set "
+      "storage.reserve to {} MiB and raft.max-total-log to {} MiB or more",
+      memtable / kMiB, flushed_at / kMiB, (4 * memtable + kMiB - 1) / kMiB,
+      (memtable / 2 * 3 + kMiB - 1) / kMiB);
 }
 
 engine::RocksKvOptions DataOptionsOf(const StoreConfig& config) {

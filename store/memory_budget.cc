@@ -20,9 +20,6 @@ constexpr uint64_t kRestPercent = 10;
 // Memtables of one engine that exist at once: one being written, the others on their way to disk.
 constexpr uint64_t kMemtables = 3;
 
-// A restart replays up to a memtable of writes, which should take only a few seconds.
-constexpr uint64_t kMaxDefaultMemtable = 128 * kMiB;
-
 uint64_t PercentOf(uint64_t bytes, uint64_t percent) { return bytes / 100 * percent; }
 
 // `percent` of the budget, within limits, in whole MiB.

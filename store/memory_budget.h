@@ -7,10 +7,14 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "common/base/units.h"
 #include "common/metrics/registry.h"
 #include "store/store_config.h"
 
 namespace flotilla::store {
+
+// A restart replays up to a memtable of writes, which should take only a few seconds.
+inline constexpr uint64_t kMaxDefaultMemtable = 128 * kMiB;
 
 // A part of the budget: the option that sets it, and what it may take, which is a multiple of the
 // option where several of the kind exist.

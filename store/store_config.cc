@@ -8,6 +8,7 @@
 #include "common/config/own_address.h"
 #include "common/env/process.h"
 #include "common/rpc/process.h"
+#include "store/core_options.h"
 #include "store/cpu_budget.h"
 #include "store/memory_budget.h"
 
@@ -137,8 +138,10 @@ void AddStorage(config::OptionSet& options, StoreConfig& config) {
            1024 * kGiB);
   AddShare(options, &config.storage.memtable_bytes, "storage.memtable",
            "Largest memtable of the data engine; above 16 MiB, memtables grow with the data. With "
-           "those that are being flushed it uses up to three times as much.",
+           "those that are being flushed it uses up to three times as much. Above 128 MiB, also "
+           "raise storage.reserve and raft.max-total-log.",
            64 * kKiB, 4 * kGiB);
+  options.AddWarning([&config] { return DescribeUnusedMemtable(config); });
   AddShare(options, &config.storage.log_memtable_bytes, "storage.log-memtable",
            "Memtable size of the Raft log while it is in RocksDB (cluster version 0.1.0). Later "
            "the size of its segments, if below 8 MiB.",

@@ -66,6 +66,17 @@ TEST_F(StoreConfigTest, WritesUnderWayFitIntoASmallReserve) {
   EXPECT_EQ(CoreOptionsOf(config_).writes.max_bytes, usual);
 }
 
+TEST_F(StoreConfigTest, AMemtableThatCannotFillIsNamedWithTheRemedy) {
+  EXPECT_EQ(Read("[memory]\nbudget = '32GiB'"), "");
+  EXPECT_THAT(options_.Warnings(), ElementsAre());
+  EXPECT_EQ(Read("[storage]\nmemtable = '512MiB'"), "");
+  EXPECT_THAT(options_.Warnings(),
+              ElementsAre(HasSubstr("after 128 MiB of log; to use it, set storage.reserve to 2048 "
+                                    "MiB and raft.max-total-log to 768 MiB")));
+  EXPECT_EQ(Read("[storage]\nreserve = '2048MiB'\n[raft]\nmax-total-log = '768MiB'"), "");
+  EXPECT_THAT(options_.Warnings(), ElementsAre());
+}
+
 TEST_F(StoreConfigTest, ManyWorkersLeaveRoomForOneBusyRegion) {
   EXPECT_EQ(Read("[raft]\nworkers = 16\napply-workers = 16\nmax-queues = '128MiB'"), "");
   const StoreCoreOptions options = CoreOptionsOf(config_);
