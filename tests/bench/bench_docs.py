@@ -18,6 +18,14 @@ def machine() -> str:
             f" Linux {platform.release().split('-')[0]}")
 
 
+def build_kind(build_dir: pathlib.Path) -> str:
+    cache = build_dir / "CMakeCache.txt"
+    if not cache.exists():
+        return "an unknown build"
+    has_profile = re.search(r"^FLOTILLA_PROFILE:STRING=/", cache.read_text(), re.MULTILINE)
+    return "the release build" if has_profile else "the quickstart's build"
+
+
 def write_docs(name: str, text: str) -> None:
     """Puts `text` between the marks of `name` in docs/operating/benchmarks.md."""
     begin, end = f"<!-- {name}: begin -->", f"<!-- {name}: end -->"

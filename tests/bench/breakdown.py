@@ -19,6 +19,7 @@ Totals = dict[str, float]
 THREADS = {"rpc": r"rpc(-\d+)?", "raft": r"raft-\d+", "log": r"log-writer", "apply": r"apply-\d+", "RocksDB": r"rocksdb.*",
            "others": r".*"}
 KERNEL = "in the kernel"
+SWITCHES = "context switches"
 # The columns of counts, and their metrics.
 COUNTS = {
     "requests": "flotilla_rpc_requests_total",
@@ -30,29 +31,31 @@ COUNTS = {
 }
 
 
-def metrics_of(process: pathlib.Path) -> Totals:
+def metrics_of(process: pathlib.Path, certs: pathlib.Path | None) -> Totals:
     """Each metric of a store, summed over its labels."""
     words = (process / "cmdline").read_bytes().decode().split("\0")
     sums: Totals = collections.defaultdict(float)
-    for name, value in metrics(int(words[words.index("--status-address") + 1].split(":")[1])).items():
+    for name, value in metrics(int(words[words.index("--status-address") + 1].split(":")[1]), certs).items():
         sums[name.split("{")[0]] += value
     return dict(sums)
 
 
-def totals_of(stores: Iterable[int]) -> Totals:
+def totals_of(stores: Iterable[int], certs: pathlib.Path | None = None) -> Totals:
     """CPU microseconds and counts since these processes started."""
-    totals = dict.fromkeys([*THREADS, KERNEL, *COUNTS], 0.0)
+    totals = dict.fromkeys([*THREADS, KERNEL, *COUNTS, SWITCHES], 0.0)
     for pid in stores:
         process = pathlib.Path("/proc", str(pid))
         for task in (process / "task").iterdir():
             try:
                 name, rest = (task / "stat").read_text().split("(", 1)[1].rsplit(")", 1)
+                status = (task / "status").read_text()
             except (FileNotFoundError, ProcessLookupError):
                 continue  # gRPC's own threads come and go.
             user, kernel = (1e6 * int(ticks) / TICKS_A_SECOND for ticks in rest.split()[11:13])
             totals[next(kind for kind, pattern in THREADS.items() if re.fullmatch(pattern, name))] += user + kernel
             totals[KERNEL] += kernel
-        metrics = metrics_of(process)
+            totals[SWITCHES] += sum(map(int, re.findall(r"ctxt_switches:\s*(\d+)", status)))
+        metrics = metrics_of(process, certs)
         for title, metric in COUNTS.items():
             totals[title] += metrics[metric]
     return totals
@@ -70,4 +73,4 @@ def tables(rows: dict[str, Totals]) -> str:
                   for title, row in rows.items()]
         return "\n".join(lines)
 
-    return table("CPU us/op", [*THREADS, KERNEL], 1) + "\n\n" + table("count/op", list(COUNTS), 2)
+    return table("CPU us/op", [*THREADS, KERNEL], 1) + "\n\n" + table("count/op", [*COUNTS, SWITCHES], 2)

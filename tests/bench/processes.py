@@ -6,6 +6,7 @@ import dataclasses
 import json
 import os
 import pathlib
+import secrets
 import subprocess
 import sys
 import time
@@ -90,7 +91,9 @@ class Etcd:
     name = "etcd"
     clients = ("unary",)
 
-    def __init__(self, options: Any) -> None:
+    def __init__(self, options: Any, certs: pathlib.Path | None = None) -> None:
+        """With `certs`, a folder that `flotilla cert` has filled, members and clients check each other's certificates."""
+        self.work, self.certs = options.work, certs
         self.load = options.work / "etcd_load"
         self.server = options.work / "etcd_server"
         self.data = options.work / "etcd"
@@ -112,24 +115,36 @@ class Etcd:
 
     def start(self) -> None:
         stop_on_sigterm()
-        # The members keep their addresses in a restart, so the block stays reserved until the program ends.
+        # The members keep their addresses in a restart, so the block stays reserved.
         self.ports = self.ports or Ports()
         ports = [self.ports.base + 10 * i for i in range(3)]
-        cluster = ",".join(f"m{i}=http://127.0.0.1:{port + 1}" for i, port in enumerate(ports))
+        scheme = "https" if self.certs else "http"
+        cluster = ",".join(f"m{i}={scheme}://127.0.0.1:{port + 1}" for i, port in enumerate(ports))
         for i, port in enumerate(ports):
-            client, peer = f"http://127.0.0.1:{port}", f"http://127.0.0.1:{port + 1}"
+            client, peer = f"{scheme}://127.0.0.1:{port}", f"{scheme}://127.0.0.1:{port + 1}"
             command = [self.server.resolve(), "--name", f"m{i}", "--data-dir", self.data.resolve() / f"m{i}",
                        "--listen-client-urls", client, "--advertise-client-urls", client,
                        "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
                        "--initial-cluster", cluster, "--initial-cluster-state", "new",
                        "--quota-backend-bytes", 8 << 30, "--logger", "zap", "--log-level", "error"]
+            for side in ("--", "--peer-") if self.certs else ():
+                command += [f"{side}client-cert-auth", f"{side}trusted-ca-file={self.certs}/ca.pem",
+                            f"{side}cert-file={self.certs}/store.pem", f"{side}key-file={self.certs}/store-key.pem"]
             self.members.append(Server(f"m{i}", command, self.data / f"m{i}.log", port, port))
             self.members[-1].launch()
-        subprocess.run([self.load, "--endpoints", self.endpoints, "--workload", "wait"], check=True)
+        subprocess.run([*self.client(), "--workload", "wait"], check=True)
+
+    def client(self) -> list[str]:
+        return [self.load, "--endpoints", self.endpoints, *(["--certs", str(self.certs)] if self.certs else [])]
 
     def stop(self) -> None:
         while self.members:
             self.members.pop().stop()
+
+    def close(self) -> None:
+        self.stop()
+        if self.ports:
+            self.ports.close()
 
     def restart(self) -> None:
         self.stop()
@@ -140,7 +155,7 @@ class Etcd:
 
     def load_command(self, workload: str, point: Any, seconds: float, keys: int, client: str) -> list[str]:
         del client
-        return [self.load, "--endpoints", self.endpoints, "--workload", workload,
+        return [*self.client(), "--workload", workload,
                 "--clients", str(point.clients), "--value-size", str(point.value_size),
                 "--seconds", str(seconds), "--keys", str(keys)]
 
@@ -150,10 +165,11 @@ class Flotilla(Cluster):
     name = "flotilla"
     clients = ("batch", "unary")
 
-    def __init__(self, options: Any, *flags: str, web: bool = True) -> None:
+    def __init__(self, options: Any, *flags: str, web: bool = True, tls: bool = False) -> None:
         stop_on_sigterm()
-        super().__init__(stores=3, web=web, flags=flags, directory=options.work / "flotilla",
+        super().__init__(stores=3, web=web, tls=tls, flags=flags, directory=options.work / "flotilla",
                          programs=options.build_dir / "bin")
+        self.work = options.work
 
     def restart(self) -> None:
         self.stop()
@@ -175,6 +191,27 @@ class Flotilla(Cluster):
         if workload == "one-phase put":
             workload, command = "write", command + ["--transactional"]
         return command + ["--workload", workload, "--duration", f"{seconds}s", "--no-load"]
+
+
+class SecureFlotilla(Flotilla):
+    """With TLS and encryption at rest. The load comes from a user whose grants are enforced."""
+
+    def __init__(self, options: Any) -> None:
+        key = options.work / "master.key"
+        key.touch(mode=0o600)
+        key.write_text(secrets.token_hex(32))
+        super().__init__(options, *(f"--{server}-flag=--encryption.key-file={key}" for server in ("pd", "store")), tls=True)
+        self.user = self.directory / "user"
+
+    def create_user(self) -> None:
+        self.cli("user", "create", "bench", "--cert-out", self.user)
+        self.cli("grant", "bench", "write", "--keyspace", "DEFAULT")
+        self.cli("access", "set", "--mode", "enforce")
+
+    def load_command(self, workload: str, point: Any, seconds: float, keys: int, client: str) -> list[str]:
+        program, *words = super().load_command(workload, point, seconds, keys, client)
+        return [program, f"--tls-ca={self.user}/ca.pem", f"--tls-cert={self.user}/bench.pem",
+                f"--tls-key={self.user}/bench-key.pem", *words]
 
 
 def split_evenly(cluster: Cluster, keys: int, regions: int, is_transactional: bool) -> None:

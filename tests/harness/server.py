@@ -7,6 +7,7 @@ import os
 import pathlib
 import select
 import signal
+import ssl
 import subprocess
 import threading
 import urllib.request
@@ -18,17 +19,24 @@ from .waiting import PATIENCE, await_that
 OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 
-def http(port: int, path: str, body: object = None) -> str:
-    """Sends a GET, or with a body a POST of JSON."""
-    request = urllib.request.Request(f"http://127.0.0.1:{port}{path}", None if body is None else json.dumps(body).encode(),
+def http(port: int, path: str, body: object = None, certs: pathlib.Path | None = None) -> str:
+    """Sends a GET, or with a body a POST of JSON. With a folder of `certs` it uses TLS, as the administrator."""
+    opener, scheme = OPENER, "http"
+    if certs:
+        context = ssl.create_default_context(cafile=certs / "ca.pem")
+        context.load_cert_chain(certs / "admin.pem", certs / "admin-key.pem")
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=context))
+        scheme = "https"
+    request = urllib.request.Request(f"{scheme}://127.0.0.1:{port}{path}", None if body is None else json.dumps(body).encode(),
                                      {"Content-Type": "application/json"})
-    with OPENER.open(request, timeout=30) as response:
+    with opener.open(request, timeout=30) as response:
         return str(response.read().decode())
 
 
-def metrics(port: int) -> dict[str, float]:
+def metrics(port: int, certs: pathlib.Path | None = None) -> dict[str, float]:
     """Returns the series by their names, with labels as the server writes them."""
-    lines = (line.rsplit(" ", 1) for line in http(port, "/metrics").splitlines() if line and not line.startswith("#"))
+    page = http(port, "/metrics", certs=certs)
+    lines = (line.rsplit(" ", 1) for line in page.splitlines() if line and not line.startswith("#"))
     return {name: float(value) for name, value in lines}
 
 

@@ -22,8 +22,9 @@ from typing import Iterator, Union
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent))
 import breakdown  # noqa: E402
-from bench_docs import DOCS, machine, write_docs  # noqa: E402
-from processes import Etcd, Flotilla, pids_of, run_client, split_evenly, usage_of, wait_until_quiet  # noqa: E402
+from bench_docs import DOCS, build_kind, machine, write_docs  # noqa: E402
+from processes import (  # noqa: E402
+    Etcd, Flotilla, SecureFlotilla, pids_of, run_client, split_evenly, usage_of, wait_until_quiet)
 
 System = Union[Etcd, Flotilla]
 # One line of a plot for each name: its points.
@@ -43,6 +44,12 @@ class Case:
     regions: int = 1
     transport: str = "batch"
     value_size: int = 128
+    # Flotilla has TLS, a user and encryption at rest, and etcd has TLS.
+    is_secure: bool = False
+
+    @property
+    def is_ycsb(self) -> bool:
+        return self.workload.startswith("ycsb-")
 
     def for_etcd(self) -> Case:
         return dataclasses.replace(self, regions=1, transport="batch")
@@ -64,6 +71,12 @@ CASES = {
     "unary-reads": ("unary reads", Case("read", transport="unary")),
     "one-writer": ("one writer", Case(clients=1, warm_up=1, seconds=5)),
     "one-reader": ("one reader", Case("read", clients=1, warm_up=1, seconds=5)),
+    "secure-writes": ("secure: writes, 64 regions", Case(regions=64, is_secure=True)),
+    "secure-reads": ("secure: reads, 64 regions", Case("read", regions=64, is_secure=True)),
+    "secure-transfers": ("secure: transfers, 4 regions", Case("bank", keys=100_000, clients=64, regions=4, is_secure=True)),
+    "ycsb-a": ("go-ycsb A: half are updates", Case("ycsb-a", keys=100_000, clients=64)),
+    "ycsb-b": ("go-ycsb B: 5 % are updates", Case("ycsb-b", keys=100_000, clients=64)),
+    "ycsb-e": ("go-ycsb E: short scans", Case("ycsb-e", keys=100_000, clients=64)),
 }
 
 
@@ -83,28 +96,51 @@ class Figures:
                 f"  rss {self.resident_mib:5.0f} MiB")
 
 
+def new_system(name: str, case: Case, options: argparse.Namespace) -> System:
+    if name == Flotilla.name:
+        return SecureFlotilla(options) if case.is_secure else Flotilla(options)
+    certs = options.work / "etcd-certs"
+    if case.is_secure and not certs.exists():
+        subprocess.run([options.build_dir / "bin/flotilla", "cert", "--dir", certs], stdout=subprocess.DEVNULL, check=True)
+    return Etcd(options, certs if case.is_secure else None)
+
+
+def client_command(system: System, case: Case, seconds: int) -> list[str]:
+    """Without seconds it writes all keys."""
+    if case.is_ycsb:
+        target = ["--etcd", system.endpoints] if isinstance(system, Etcd) else ["--pd", system.pd, "--api-version", "2"]
+        return [str(system.work / "ycsb"), *target, "--workload", case.workload[-1], "--records", str(case.keys),
+                "--threads", str(case.clients), "--bench", f"{seconds}s"]
+    if seconds:
+        return system.load_command(case.workload, case, seconds, case.keys, case.transport)
+    fill = "fill-bank" if case.workload == "bank" else "fill"
+    return system.load_command(fill, dataclasses.replace(case, clients=256), 0, case.keys, "batch")
+
+
 @contextlib.contextmanager
-def filled_cluster(system: System, case: Case) -> Iterator[None]:
+def filled_cluster(name: str, case: Case, options: argparse.Namespace) -> Iterator[System]:
+    system = new_system(name, case, options)
     system.start()
     try:
+        if isinstance(system, SecureFlotilla):
+            system.create_user()
         if isinstance(system, Flotilla) and case.regions > 1:
             split_evenly(system, case.keys, case.regions, case.workload == "bank")
-        fill = "fill-bank" if case.workload == "bank" else "fill"
-        if run_client(system.load_command(fill, dataclasses.replace(case, clients=256), 0, case.keys, "batch"))["errors"]:
+        if run_client(client_command(system, case, 0))["errors"]:
             sys.exit(f"steady: {system.name} could not be filled")
         # After a burst of writes, etcd's linearizable reads fall to a third.
         if case.workload == "read":
             system.restart()
         wait_until_quiet(system.pids())
-        yield
+        yield system
     finally:
-        system.stop()
-        shutil.rmtree(system.data, ignore_errors=True)
+        system.close()
+        shutil.rmtree(system.directory if isinstance(system, Flotilla) else system.data, ignore_errors=True)
 
 
 def load(system: System, case: Case, seconds: int) -> Figures:
     before = usage_of(system.pids())
-    answer = run_client(system.load_command(case.workload, case, seconds, case.keys, case.transport))
+    answer = run_client(client_command(system, case, seconds))
     used = usage_of(system.pids()).since(before)
     if failed := answer["errors"] + answer.get("undetermined", 0):
         sys.exit(f"steady: {system.name} {case}: {failed} operations failed")
@@ -113,13 +149,13 @@ def load(system: System, case: Case, seconds: int) -> Figures:
                    used.disk_bytes / count, used.resident_bytes / 2**20, count)
 
 
-def measure(system: System, name: str, case: Case) -> Figures:
-    with filled_cluster(system, case):
+def measure(system_name: str, name: str, case: Case, options: argparse.Namespace) -> Figures:
+    with filled_cluster(system_name, case, options) as system:
         load(system, case, case.warm_up)
         stores = pids_of("flotilla-store", system.data)
-        before = breakdown.totals_of(stores)
+        before = breakdown.totals_of(stores, system.certs)
         figures = load(system, case, case.seconds)
-        parts = breakdown.per_operation(before, breakdown.totals_of(stores), figures.operations)
+        parts = breakdown.per_operation(before, breakdown.totals_of(stores, system.certs), figures.operations)
     print(f"{system.name:9} {name:14} {figures}", flush=True)
     return dataclasses.replace(figures, parts=parts)
 
@@ -148,14 +184,14 @@ def plot(name: str, axis: str, curves: Curves, setting: str = "") -> str:
     return f"![{title}]({name}.svg)"
 
 
-def compare(etcd: Etcd, flotilla: Flotilla, options: argparse.Namespace) -> None:
+def compare(options: argparse.Namespace) -> None:
     of_etcd: dict[Case, Figures] = {}
     rows = {}
     for name in options.cases:
         case = CASES[name][1]
         if case.for_etcd() not in of_etcd:
-            of_etcd[case.for_etcd()] = measure(etcd, name, case.for_etcd())
-        rows[name] = (of_etcd[case.for_etcd()], measure(flotilla, name, case))
+            of_etcd[case.for_etcd()] = measure(Etcd.name, name, case.for_etcd(), options)
+        rows[name] = (of_etcd[case.for_etcd()], measure(Flotilla.name, name, case, options))
     profile = breakdown.tables({CASES[name][0]: ours.parts for name, (_, ours) in rows.items()})
     print(f"\n{table(rows)}\n\n{profile}")
     if not options.write_docs:
@@ -165,16 +201,17 @@ def compare(etcd: Etcd, flotilla: Flotilla, options: argparse.Namespace) -> None
     curves = {system: [(float(regions), pair[side].rate) for regions, pair in by_regions]
               for side, system in enumerate(("etcd", "Flotilla"))}
     picture = plot("writes-by-regions", "regions", curves, "set logscale x")
-    write_docs("steady", f"Machine: {machine()}; {etcd.version()}.\n\n{table(rows)}\n\n{picture}")
+    setting = f"Machine: {machine()}; {Etcd(options).version()}; {build_kind(options.build_dir)}."
+    write_docs("steady", f"{setting}\n\n{table(rows)}\n\n{picture}")
     write_docs("profile", profile)
 
 
-def endure(etcd: Etcd, flotilla: Flotilla, options: argparse.Namespace) -> None:
+def endure(options: argparse.Namespace) -> None:
     curves: Curves = {}
-    runs: list[tuple[str, System, Case]] = [("etcd", etcd, Case()), ("Flotilla", flotilla, Case())]
-    for name, system, case in runs:
+    case = Case()
+    for name in "etcd", "Flotilla":
         curves[name] = []
-        with filled_cluster(system, case):
+        with filled_cluster(name.lower(), case, options) as system:
             for end in range(SAMPLE_SECONDS, 60 * options.minutes + 1, SAMPLE_SECONDS):
                 figures = load(system, case, SAMPLE_SECONDS)
                 curves[name].append((end / 60, figures.rate))
@@ -205,18 +242,18 @@ def main() -> None:
     options = parse_options()
     with tempfile.TemporaryDirectory(prefix="versus-etcd.", dir="/var/tmp") as work:
         options.work = pathlib.Path(work)
-        etcd, flotilla = Etcd(options), Flotilla(options)
-        if options.only != flotilla.name:
-            etcd.build()
-        if options.only == etcd.name:
-            for name in options.cases:
-                measure(etcd, name, CASES[name][1])
-        elif options.only:
-            print(breakdown.tables({name: measure(flotilla, name, CASES[name][1]).parts for name in options.cases}))
+        if options.only != Flotilla.name:
+            Etcd(options).build()
+        if not options.minutes and any(CASES[name][1].is_ycsb for name in options.cases):
+            subprocess.run(["go", "build", "-o", options.work / "ycsb", "."], cwd=HERE.parents[1] / "interop/ycsb", check=True)
+        if options.only:
+            parts = {name: measure(options.only, name, CASES[name][1], options).parts for name in options.cases}
+            if options.only == Flotilla.name:
+                print(breakdown.tables(parts))
         elif options.minutes:
-            endure(etcd, flotilla, options)
+            endure(options)
         else:
-            compare(etcd, flotilla, options)
+            compare(options)
 
 
 if __name__ == "__main__":

@@ -3,9 +3,10 @@
 //
 //	ycsb --pd ADDRESSES --workload a|b|c|d|e|f [--batch-size N] [--records N] [--operations N]
 //	     [--type raw|txn] [--until FILE]
+//	ycsb --pd ADDRESSES|--etcd ADDRESSES --workload a|b|c|d|e|f --bench DURATION [--records N] [--threads N]
 //
 // Loads the records, runs the workload, and ends with 1 when an operation failed or too few were done:
-// go-ycsb itself only counts them.
+// go-ycsb itself only counts them. With --bench it does one of the two, for tests/bench/versus_etcd (bench.go).
 package main
 
 import (
@@ -50,7 +51,13 @@ func main() {
 	threads := flag.Int("threads", 32, "goroutines")
 	kind := flag.String("type", "raw", "tikv.type: raw, or txn, for which the driver has only API V1")
 	until := flag.String("until", "", "repeat the run at 100 operations a second until this file exists")
+	duration := flag.Duration("bench", -1, "only run the workload, for so long; 0s: only load the records")
+	etcd := flag.String("etcd", "", "with --bench: addresses of etcd members, for go-ycsb's driver of etcd")
 	flag.Parse()
+	if *etcd != "" && *duration < 0 {
+		fmt.Fprintln(os.Stderr, "ycsb: --etcd needs --bench")
+		os.Exit(2)
+	}
 
 	mix, known := workloads[*workload]
 	if !known {
@@ -80,6 +87,18 @@ func main() {
 	set(prop.FieldCount, "10")
 	set(prop.FieldLength, "100")
 
+	if *duration >= 0 {
+		driver := "tikv"
+		if *etcd != "" {
+			driver = "etcd"
+			set("etcd.endpoints", *etcd)
+		}
+		if err := bench(p, driver, *records, *duration); err != nil {
+			fmt.Fprintf(os.Stderr, "ycsb: workload %s on %s: %v\n", *workload, driver, err)
+			os.Exit(1)
+		}
+		return
+	}
 	if err := run(p, *records, *operations, *until); err != nil {
 		fmt.Fprintf(os.Stderr, "ycsb: workload %s, batch size %d: %v\n", *workload, *batchSize, err)
 		os.Exit(1)

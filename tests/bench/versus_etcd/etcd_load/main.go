@@ -1,7 +1,7 @@
 // A load generator for etcd on its own Go client: one process, a fixed number of operations in flight.
 //
 //	etcd_load --endpoints A,B,C --workload wait|fill|write|read|mixed|fill-bank|bank|watch [--clients N]
-//	          [--value-size B] [--keys N] [--seconds S] [--connections N]
+//	          [--value-size B] [--keys N] [--seconds S] [--connections N] [--certs DIR]
 //
 // write and read choose keys uniformly; mixed does half of each; reads are linearizable. Prints one
 // line of JSON: operations, errors, seconds, and percentiles of latency in microseconds.
@@ -11,6 +11,7 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -22,6 +23,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"go.etcd.io/etcd/client/pkg/v3/transport"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 )
@@ -55,6 +57,7 @@ func main() {
 	keys := flag.Int("keys", 100000, "number of keys")
 	seconds := flag.Int("seconds", 5, "how long write, read, mixed and bank go on")
 	connections := flag.Int("connections", 0, "connections; 0: one for 16 operations in flight")
+	certs := flag.String("certs", "", "for TLS: a folder with ca.pem, client.pem and client-key.pem")
 	flag.Parse()
 	if *connections == 0 {
 		*connections = (*inFlight + 15) / 16
@@ -67,7 +70,7 @@ func main() {
 		fmt.Fprintln(os.Stderr, "etcd_load: bank needs two keys or more")
 		os.Exit(2)
 	}
-	if err := l.connect(strings.Split(*endpoints, ","), *connections); err != nil {
+	if err := l.connect(strings.Split(*endpoints, ","), *connections, *certs); err != nil {
 		fmt.Fprintf(os.Stderr, "etcd_load: %v\n", err)
 		os.Exit(1)
 	}
@@ -97,12 +100,22 @@ func main() {
 	}
 }
 
-func (l *load) connect(endpoints []string, connections int) error {
+func (l *load) connect(endpoints []string, connections int, certs string) error {
+	var secure *tls.Config
+	if certs != "" {
+		files := transport.TLSInfo{TrustedCAFile: certs + "/ca.pem", CertFile: certs + "/client.pem",
+			KeyFile: certs + "/client-key.pem"}
+		var err error
+		if secure, err = files.ClientConfig(); err != nil {
+			return err
+		}
+	}
 	for i := 0; i < connections; i++ {
 		// One endpoint a connection, in turns, so that all members serve.
 		client, err := clientv3.New(clientv3.Config{
 			Endpoints:   []string{endpoints[i%len(endpoints)]},
 			DialTimeout: 10 * time.Second,
+			TLS:         secure,
 			Logger:      zap.NewNop(),
 		})
 		if err != nil {
