@@ -13,3 +13,7 @@ add_executable(txn_layout_bench EXCLUDE_FROM_ALL txn_layout_bench.cc)
 target_link_libraries(txn_layout_bench PRIVATE flotilla::engine flotilla::rocksdb flotilla::store_txn flotilla_warnings)
 add_executable(fake_stores EXCLUDE_FROM_ALL fake_stores.cc)
 target_link_libraries(fake_stores PRIVATE flotilla::pd_scale flotilla::pdclient flotilla_warnings flotilla_allocator)
+
+find_package(Python3 REQUIRED COMPONENTS Interpreter)
+add_custom_target(bench_pairs_test)
+add_test(NAME bench_pairs_test COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/pairs_test.py)
