@@ -17,6 +17,10 @@ foreach(part IN LISTS sdk_parts)
   get_target_property(type ${part} TYPE)
   if(type STREQUAL "STATIC_LIBRARY")
     list(APPEND sdk_libraries $<TARGET_FILE:${part}>)
+    # IsolateArchive.cmake needs machine code.
+    if(FLOTILLA_LTO)
+      target_compile_options(${part} PRIVATE -fno-lto)
+    endif()
   endif()
 endforeach()
 # The archives of gRPC, Protobuf and abseil, and of what else has one.

@@ -77,7 +77,8 @@ function(flotilla_use_own_rocksdb)
 
   file(GLOB patches CONFIGURE_DEPENDS ${recipe}/patches/*.patch)
   add_custom_command(OUTPUT ${folder}/librocksdb.a ${folder}/libflotilla_rocksdb.so
-    COMMAND ${CMAKE_COMMAND} -E env FLOTILLA_TARGET=${CMAKE_CXX_COMPILER_TARGET} ${recipe}/build ${folder} ${patches}
+    COMMAND ${CMAKE_COMMAND} -E env FLOTILLA_TARGET=${CMAKE_CXX_COMPILER_TARGET} FLOTILLA_PROFILE=${FLOTILLA_PROFILE}
+      ${recipe}/build ${folder} ${patches}
     DEPENDS ${recipe}/build ${patches} COMMENT "Providing RocksDB" USES_TERMINAL VERBATIM)
   add_custom_target(flotilla_rocksdb_build DEPENDS ${folder}/librocksdb.a)
   add_dependencies(flotilla_rocksdb flotilla_rocksdb_build)
