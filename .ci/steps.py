@@ -80,6 +80,9 @@ LONG = [
          f"{CODE} tests/harness tests/interop !tests/interop/tidb", needs_build=True),
     Step("alone", "the tests that assert times, one after the other", "tests/run --alone",
          f"{TESTED_CODE} tests/web client/web/assets", is_alone=True),
+    Step("cpu", "the servers' CPU for an operation against the previous release, in pairs",
+         "tests/bench/pairs.py previous build --regions 1 256 --max-loss 5", f"{CODE} tests/bench/pairs.py", needs_build=True,
+         is_alone=True),
     Step("asan", "AddressSanitizer and UBSan on the fast tests that asan-faults does not run",
          "tests/run --sanitize address --quick --without asan", TESTED_CODE),
     Step("asan-alone", "AddressSanitizer and UBSan on the fast tests that assert times",
@@ -116,6 +119,8 @@ LONG = [
     Step("other-systems", "the archive on a bare system and on Debian 13; the README's commands in a container",
          "tests/compose/run archive_test", f"{TOOLCHAIN} {DOCKER} tests/compose/archive_test.py deploy/make-archive "
          "deploy/archive deploy/quickstart deploy/export-programs deploy/in-container deploy/build.Dockerfile", needs_build=True),
+    Step("release-build", "the optimized packages and archive, and an upgrade to their programs",
+         "tests/compose/release-build", f"{TOOLCHAIN} deploy/make-release tests/bench/training.py tests/compose/release-build"),
     Step("arm64", "cross-compiled unit tests and a cluster under qemu; data and backups move between architectures",
          "tests/arm64/run", f"{TOOLCHAIN} tests/arm64 deploy/in-container deploy/build.Dockerfile", needs_build=True),
 ]

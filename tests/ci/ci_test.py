@@ -281,7 +281,7 @@ class StepsTest(unittest.TestCase):
         self.assertEqual(affected("client/web/assets/console.js") | affected("tests/web/a.py"), {"alone"})
         self.assertEqual(affected("docs/a.md"), set())
         self.assertEqual(affected("deploy/helm/flotilla/values.yaml"), {"kubernetes"})
-        self.assertEqual(affected("common/raft/raft.cc"), {"seeds", "upgrade-all", "releases", "cases", "interop", "alone",
+        self.assertEqual(affected("common/raft/raft.cc"), {"seeds", "upgrade-all", "releases", "cases", "interop", "alone", "cpu",
                                                            "processes", "asan", "asan-alone", "asan-faults", "tsan",
                                                            "tsan-alone"})
 
