@@ -29,8 +29,8 @@ absl::Status Storage::OpenEngines(const Parts& parts) {
   scrubber = std::make_unique<engine::Scrubber>(engine::Scrubber::Parts{
       meta_engine.get(), parts.files, parts.clock, parts.metrics, parts.fail_stop, kScrubInterval});
   parts.scheduler->Add(scrubber.get());
-  parts.scheduler->Add(&table_format.emplace(meta_engine.get(), parts.clock, parts.fail_stop,
-                                             having(features::kTableFormat6)));
+  parts.scheduler->Add(&options_updater.emplace(meta_engine.get(), parts.clock, parts.fail_stop,
+                                                having(features::kTableFormat6)));
   keeper = std::make_unique<encryption::Keeper>(
       keys.get(),
       encryption::Retirer::Parts{meta_engine.get(), log_engine.get(), parts.clock, parts.fail_stop},

@@ -38,7 +38,7 @@ struct Storage {
   std::unique_ptr<raftlog::MigratingLogEngine> log_engine;
   std::unique_ptr<engine::RocksKvEngine> meta_engine;
   std::unique_ptr<engine::Scrubber> scrubber;
-  std::optional<engine::TableFormatRaiser> table_format;
+  std::optional<engine::OptionsUpdater> options_updater;
   std::unique_ptr<encryption::Keeper> keeper;
 };
 

@@ -265,7 +265,7 @@ absl::Status Store::Impl::OpenCore() {
                       }));
   exchange_->scheduler.Add(storage_.reclaimer.get());
   storage_.scrub->AddTo(exchange_->scheduler);
-  exchange_->scheduler.Add(&storage_.table_format.emplace(
+  exchange_->scheduler.Add(&storage_.options_updater.emplace(
       storage_.engine.get(), &base_.clock, &base_.fail_stop,
       [this] { return core_->cluster_version().Has(features::kTableFormat6); },
       kCachesBeforePartitions * config_.storage.block_cache_bytes));

@@ -109,7 +109,7 @@ struct Storage {
   std::unique_ptr<engine::RocksKvEngine> engine;
   std::unique_ptr<engine::SpaceReclaimer> reclaimer;
   std::optional<PacedScrub> scrub;
-  std::optional<engine::TableFormatRaiser> table_format;
+  std::optional<engine::OptionsUpdater> options_updater;
   std::unique_ptr<raftlog::MigratingLogEngine> log_engine;
   std::unique_ptr<encryption::Keeper> keeper;
 };

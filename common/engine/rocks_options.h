@@ -42,7 +42,7 @@ struct RocksKvOptions {
   int background_jobs = 2;
   // Threads that one compaction of level 0 may use, also beyond `background_jobs`.
   int subcompactions = 1;
-  // Filters and indexes are read in parts. TableFormatRaiser may turn it on later.
+  // Filters and indexes are read in parts. OptionsUpdater may turn it on later.
   bool has_partitions = true;
   // Size of a table file at the last levels.
   uint64_t table_file_bytes = 64 * kMiB;

@@ -76,9 +76,9 @@ absl::Status RaiseTableFormat(RocksKvEngine& engine) {
   return absl::OkStatus();
 }
 
-TableFormatRaiser::TableFormatRaiser(RocksKvEngine* engine, const env::Clock* clock,
-                                     env::FailStop* fail_stop, std::function<bool()> is_allowed,
-                                     uint64_t partition_above_bytes)
+OptionsUpdater::OptionsUpdater(RocksKvEngine* engine, const env::Clock* clock,
+                               env::FailStop* fail_stop, std::function<bool()> is_allowed,
+                               uint64_t partition_above_bytes)
     : engine_(engine),
       clock_(clock),
       fail_stop_(fail_stop),
@@ -87,7 +87,7 @@ TableFormatRaiser::TableFormatRaiser(RocksKvEngine* engine, const env::Clock* cl
       has_format_6_(TableOptionsOf(engine->db().GetOptions()).format_version >= 6),
       next_(clock->Now()) {}
 
-bool TableFormatRaiser::RunOnce() {
+bool OptionsUpdater::RunOnce() {
   if (clock_->Now() < next_) return false;
   next_ = clock_->Now() + kFormatPollInterval;
   if (!has_format_6_ && is_allowed_()) {

@@ -44,13 +44,13 @@ absl::Status RaiseTableFormat(RocksKvEngine& engine);
 // RocksKvEngine::FitSizes too.
 //
 // Thread: its own.
-class TableFormatRaiser final : public env::Stage {
+class OptionsUpdater final : public env::Stage {
  public:
   // The pointers must outlive it. A failed write stops the process.
-  TableFormatRaiser(RocksKvEngine* engine, const env::Clock* clock, env::FailStop* fail_stop,
-                    std::function<bool()> is_allowed, uint64_t partition_above_bytes = UINT64_MAX);
+  OptionsUpdater(RocksKvEngine* engine, const env::Clock* clock, env::FailStop* fail_stop,
+                 std::function<bool()> is_allowed, uint64_t partition_above_bytes = UINT64_MAX);
 
-  std::string_view name() const override { return "table-format"; }
+  std::string_view name() const override { return "engine-options"; }
   bool RunOnce() override;
   std::optional<env::Instant> next_deadline() const override { return next_; }
   bool in_background() const override { return true; }

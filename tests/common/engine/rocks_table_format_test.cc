@@ -83,14 +83,14 @@ class RocksTableFormatTest : public ::testing::Test {
 TEST_F(RocksTableFormatTest, Format6IsWrittenOnceItIsAllowedAndAfterARestart) {
   env::ManualClock clock;
   bool is_allowed = false;
-  TableFormatRaiser raiser(engine_.get(), &clock, nullptr, [&] { return is_allowed; });
-  EXPECT_FALSE(raiser.RunOnce());
+  OptionsUpdater updater(engine_.get(), &clock, nullptr, [&] { return is_allowed; });
+  EXPECT_FALSE(updater.RunOnce());
   EXPECT_EQ(FormatOf(PathOf(FlushTable())), 5);
   EXPECT_EQ(FormatOf(Export()), 5);
 
   is_allowed = true;
   clock.Advance(std::chrono::seconds(1));
-  raiser.RunOnce();
+  updater.RunOnce();
   for (const bool restarts : {false, true}) {
     if (restarts) Open();
     for (int cf = 0; cf < kColumnFamilyCount; ++cf) {
@@ -101,7 +101,7 @@ TEST_F(RocksTableFormatTest, Format6IsWrittenOnceItIsAllowedAndAfterARestart) {
     EXPECT_EQ(FormatOf(Export()), 6);
   }
   // It must not raise the format again.
-  TableFormatRaiser(engine_.get(), &clock, nullptr, nullptr).RunOnce();
+  OptionsUpdater(engine_.get(), &clock, nullptr, nullptr).RunOnce();
 }
 
 TEST_F(RocksTableFormatTest, TablesGetPartitionsOnceTheDataAreLarge) {
@@ -117,11 +117,11 @@ TEST_F(RocksTableFormatTest, TablesGetPartitionsOnceTheDataAreLarge) {
   };
   FlushTable();
   env::ManualClock clock;
-  TableFormatRaiser raiser(
+  OptionsUpdater updater(
       engine_.get(), &clock, nullptr, [] { return false; }, engine_->DiskBytes());
   for (const int expected : {0, 1}) {
     clock.Advance(std::chrono::seconds(1));
-    raiser.RunOnce();
+    updater.RunOnce();
     EXPECT_EQ(Scrub(FlushTable()), absl::OkStatus());
     EXPECT_EQ(count_partitioned(), expected);
   }
