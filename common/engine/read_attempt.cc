@@ -11,7 +11,7 @@ thread_local DiskWait::Listener* current_listener = nullptr;
 }  // namespace
 
 ReadAttempt::ReadAttempt(Reach reach, uint64_t max_bytes)
-    : outer_(std::exchange(current_attempt, this)), reach_(reach), bytes_left_(max_bytes) {}
+    : outer_(std::exchange(current_attempt, this)), reach_(reach), max_bytes_(max_bytes) {}
 
 ReadAttempt::~ReadAttempt() { current_attempt = outer_; }
 
@@ -30,11 +30,11 @@ absl::Status ReadAttempt::OnMiss() {
 absl::Status ReadAttempt::Spend(uint64_t bytes) {
   ReadAttempt* const attempt = current_attempt;
   if (attempt == nullptr) return absl::OkStatus();
-  if (bytes > attempt->bytes_left_) [[unlikely]] {
+  if (bytes > attempt->max_bytes_ - attempt->spent_bytes_) [[unlikely]] {
     attempt->has_failed_ = true;
     return absl::UnavailableError("the values are too large for this attempt");
   }
-  attempt->bytes_left_ -= bytes;
+  attempt->spent_bytes_ += bytes;
   return absl::OkStatus();
 }
 

@@ -29,6 +29,7 @@ class ReadAttempt {
   bool has_failed() const { return has_failed_; }
   // That limit was the reach.
   bool has_missed() const { return has_missed_; }
+  uint64_t spent_bytes() const { return spent_bytes_; }
 
   // These are about the calling thread's attempt. Without one, nothing is limited.
   static Reach CurrentReach();
@@ -42,7 +43,8 @@ class ReadAttempt {
  private:
   ReadAttempt* const outer_;
   const Reach reach_;
-  uint64_t bytes_left_;
+  const uint64_t max_bytes_;
+  uint64_t spent_bytes_ = 0;
   bool has_failed_ = false;
   bool has_missed_ = false;
 };

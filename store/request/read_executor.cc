@@ -64,11 +64,12 @@ class KeysJob final : public RangeJob {
           absl::AnyInvocable<absl::Status()> read)
       : room_(room), read_(std::move(read)), reach_(first_reach) {}
 
-  absl::Status Step(engine::Budget&) override {
+  absl::Status Step(engine::Budget& budget) override {
     if (is_large_) return read_();
     const ReadAttempt attempt(std::exchange(reach_, ReadAttempt::Reach::kDisk),
                               Allowance(room_, 2 * kLargeAnswerBytes));
     absl::Status status = read_();
+    budget.Spend(0, attempt.spent_bytes());
     is_large_ = attempt.has_failed() && !attempt.has_missed();
     return attempt.has_failed() ? engine::Paused() : status;
   }

@@ -15,6 +15,8 @@ namespace flotilla::store {
 namespace {
 
 constexpr uint64_t kBackoffMs = 50;
+// Gathered answers do not count as in flight yet.
+constexpr uint64_t kSmallAnswerBytes = 32 << 10;
 // While a large answer waits for room.
 constexpr env::Duration kLookInterval = std::chrono::milliseconds(2);
 
@@ -67,6 +69,7 @@ void ReadLane::AddStages(env::Scheduler& scheduler) {
 }
 
 void ReadLane::Stop() {
+  SendGathered();
   std::vector<Read> unfinished;
   {
     MutexLock lock(mutex_);
@@ -113,7 +116,10 @@ ReadQueue::Cores ReadLane::FreeCores() const {
 
 // One worker searches at a time, and summons the next when it has found a turn.
 env::Waker* ReadLane::Summon() {
-  if (busy_.searching > 0 || idle_.empty() || !queue_.HasTurn(FreeCores())) return nullptr;
+  if (busy_.searching > 0 || idle_.empty()) return nullptr;
+  // Gathered answers must not wait for the disk, as all other workers may do.
+  const bool are_answers_left = !gathered_.empty() && busy_.computing == 0;
+  if (!are_answers_left && !queue_.HasTurn(FreeCores())) return nullptr;
   Worker* const worker = idle_.back();
   idle_.pop_back();
   worker->state = Worker::State::kSearching;
@@ -155,7 +161,10 @@ bool ReadLane::RunPacedTurn(Worker& worker) {
 
 bool ReadLane::RunTurn(Worker& worker) {
   std::optional<Read> read = TakeTurn(worker);
-  if (!read.has_value()) return false;
+  if (!read.has_value()) {
+    SendGathered();
+    return false;
+  }
   const engine::DiskWait::Watch watch(&worker);
   engine::Budget budget = ReadQueue::kTurn;
   absl::Status status = Step(*read, budget);
@@ -163,6 +172,12 @@ bool ReadLane::RunTurn(Worker& worker) {
     if (Requeue(worker, *read, budget)) return true;
     status = errors::ServerIsBusy("too many long reads are running", kBackoffMs);
   }
+  if (options_.gates != nullptr && read->job != nullptr && read->job->held_bytes() == 0 &&
+      budget.bytes() <= kSmallAnswerBytes) {
+    Gather(worker, *std::move(read), std::move(status), budget);
+    return true;
+  }
+  SendGathered();
   // The turn includes the answer: a large one is serialized here, and then counts as in flight.
   Finish(*read, std::move(status));
   MutexLock lock(mutex_);
@@ -206,6 +221,31 @@ void ReadLane::Finish(Read& read, absl::Status status) {
   read.job.reset();
   EndStage(read.ticket, Ticket::kRead, clock_->Now());
   std::exchange(read.work, nullptr)(std::move(status));
+}
+
+void ReadLane::Gather(Worker& worker, Read read, absl::Status status, const engine::Budget& spent) {
+  bool is_full = false;
+  {
+    MutexLock lock(mutex_);
+    if (read.turns == 1) queue_.OnShortRead(spent);
+    gathered_.emplace_back(std::move(read), std::move(status));
+    is_full = gathered_.size() >= kMaxAnswers;
+    EndTurn(worker);
+  }
+  if (is_full) SendGathered();
+}
+
+void ReadLane::SendGathered() {
+  if (options_.gates == nullptr) return;
+  Answers answers;
+  {
+    MutexLock lock(mutex_);
+    answers.swap(gathered_);
+    load_.unfinished -= answers.size();
+  }
+  const env::WakeGate::Hold responses(answers.size() > 1 ? &options_.gates->responses : nullptr);
+  const env::WakeGate::Hold requests(answers.size() > 1 ? &options_.gates->requests : nullptr);
+  for (auto& [read, status] : answers) Finish(read, std::move(status));
 }
 
 void ReadLane::EndTurn(Worker& worker) {

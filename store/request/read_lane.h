@@ -5,6 +5,9 @@
 // the disk overlap. Turns of large answers have up to as many cores again, and keep them while they
 // wait: that bounds the memory of such answers, and they delay no short read.
 //
+// Small answers leave together while other reads wait, because each would otherwise wake the thread
+// of its connection and take a packet.
+//
 // Thread-safe.
 #ifndef FLOTILLA_STORE_REQUEST_READ_LANE_H_
 #define FLOTILLA_STORE_REQUEST_READ_LANE_H_
@@ -13,10 +16,12 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "common/base/mutex.h"
 #include "common/env/stage.h"
+#include "common/env/wake_gate.h"
 #include "common/metrics/registry.h"
 #include "store/admission/pacer.h"
 #include "store/request/read_executor.h"
@@ -30,6 +35,8 @@ class ReadLane final : public ReadExecutor {
   static constexpr size_t kMaxWaiting = 4096;
   // Reads that have become long or large; one more is refused with ServerIsBusy.
   static constexpr size_t kMaxLong = 64;
+  // So many small answers leave together.
+  static constexpr size_t kMaxAnswers = 16;
 
   struct Options {
     // Its threads are called NAME-0, NAME-1 and so on.
@@ -43,6 +50,9 @@ class ReadLane final : public ReadExecutor {
     // Its reads hold no memory between turns. So they begin even while the answers in flight take
     // too much, and kMaxWaiting of them may wait for room.
     bool has_only_keys = false;
+    // If it is set, small answers leave together through these. The work that follows a job must
+    // then not wait for the disk or for another thread.
+    env::BatchGates* gates = nullptr;
     // If it is set, the threads pause between turns while clients suffer.
     Pacer::AreClientsWell are_clients_well = nullptr;
   };
@@ -70,6 +80,7 @@ class ReadLane final : public ReadExecutor {
  private:
   class Worker;
   using Read = ReadQueue::Read;
+  using Answers = std::vector<std::pair<Read, absl::Status>>;
 
   bool RunPacedTurn(Worker& worker);
   bool RunTurn(Worker& worker);
@@ -78,10 +89,12 @@ class ReadLane final : public ReadExecutor {
   // False: too many reads are long already, and `read` is still the caller's.
   bool Requeue(Worker& worker, Read& read, const engine::Budget& spent);
   void Finish(Read& read, absl::Status status);
+  void Gather(Worker& worker, Read read, absl::Status status, const engine::Budget& spent);
+  void SendGathered();
   void EndTurn(Worker& worker) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void OnWaitBegun(Worker& worker, bool is_large);
   void OnWaitEnded(Worker& worker);
-  // Returns the waker of an idle worker if there is a turn for it, or null.
+  // Returns the waker of an idle worker if there is work for it, or null.
   env::Waker* Summon() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   ReadQueue::Cores FreeCores() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   std::optional<env::Instant> NextLook(const Worker& worker) const;
@@ -93,6 +106,7 @@ class ReadLane final : public ReadExecutor {
   std::vector<std::unique_ptr<Worker>> workers_;
   mutable Mutex mutex_;
   ReadQueue queue_ ABSL_GUARDED_BY(mutex_);
+  Answers gathered_ ABSL_GUARDED_BY(mutex_);
   // The last one is woken first, because its stack and heap are warm.
   std::vector<Worker*> idle_ ABSL_GUARDED_BY(mutex_);
   struct {

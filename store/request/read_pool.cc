@@ -7,20 +7,22 @@ namespace flotilla::store {
 namespace {
 
 ReadLane::Options OptionsOf(std::string name, const ReadPoolSize& size,
-                            ReadPoolSize::Lane ReadPoolSize::*lane) {
+                            ReadPoolSize::Lane ReadPoolSize::*lane,
+                            env::BatchGates* gates = nullptr) {
   return {.name = std::move(name),
           .cores = (size.*lane).cores,
           .threads = (size.*lane).threads,
           .large_waits = size.large_waits,
-          .has_only_keys = lane == &ReadPoolSize::keys};
+          .has_only_keys = lane == &ReadPoolSize::keys,
+          .gates = gates};
 }
 
 }  // namespace
 
 ReadPool::ReadPool(const ReadPoolSize& size, const env::Clock* clock,
                    const rpc::InFlight* in_flight, metrics::Registry* metrics,
-                   Pacer::AreClientsWell are_clients_well)
-    : keys_(clock, in_flight, OptionsOf("keys", size, &ReadPoolSize::keys)),
+                   Pacer::AreClientsWell are_clients_well, env::BatchGates* gates)
+    : keys_(clock, in_flight, OptionsOf("keys", size, &ReadPoolSize::keys, gates)),
       scans_(clock, in_flight, OptionsOf("read", size, &ReadPoolSize::scans)),
       plans_(clock, in_flight, OptionsOf("plans", size, &ReadPoolSize::plans)),
       pieces_(clock, in_flight,

@@ -25,9 +25,10 @@ struct ReadPoolSize {
 
 class ReadPool {
  public:
-  // All must outlive it.
+  // All must outlive it. Answers of single keys leave together through `gates`, unless it is null.
   ReadPool(const ReadPoolSize& size, const env::Clock* clock, const rpc::InFlight* in_flight,
-           metrics::Registry* metrics, Pacer::AreClientsWell are_clients_well = nullptr);
+           metrics::Registry* metrics, Pacer::AreClientsWell are_clients_well = nullptr,
+           env::BatchGates* gates = nullptr);
 
   void AddStages(env::Scheduler& scheduler);
   // Unfinished and later reads fail with Unavailable. REQUIRES: no stage runs any more.

@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <deque>
 #include <functional>
 #include <latch>
 #include <memory>
@@ -45,13 +46,22 @@ class SteppingJob final : public RangeJob {
 };
 
 struct Stages final : env::Scheduler {
+  struct Bell final : env::Waker {
+    Bell(Stages* of, size_t at) : stages(of), index(at) {}
+    void Wake() override { stages->woken.push_back(index); }
+    Stages* const stages;
+    const size_t index;
+  };
+
   env::Waker* Add(env::Stage* stage) override {
     all.push_back(stage);
-    return nullptr;
+    return &bells.emplace_back(this, all.size() - 1);
   }
   void Start() override {}
   void Stop() override {}
   std::vector<env::Stage*> all;
+  std::deque<Bell> bells;
+  std::vector<size_t> woken;
 };
 
 class ReadLaneTest : public ::testing::Test {
@@ -331,6 +341,69 @@ TEST_F(ReadLaneTest, OneThreadStartsManyReadsOfTheDiskBeforeItWaitsForOne) {
             std::string(kDepth, 's') + "wsws" + std::string(kDepth, 'w'));
   EXPECT_EQ(order_of(1, false), "sw");
   EXPECT_EQ(order_of(2, true), "ww");
+}
+
+// Records how many answers each wake-up of the client's thread finds.
+class AnswersTest : public ReadLaneTest {
+ protected:
+  AnswersTest() { keys_.AddStages(workers_); }
+
+  void Get(std::function<absl::Status()> read) {
+    keys_.Run(env::Instant::max(), ReadKeys(nullptr, /*is_heavy=*/false, std::move(read)),
+              [this](const absl::Status& status) {
+                EXPECT_TRUE(status.ok()) << status;
+                if (answers_++ > 0) return;
+                gates_.responses.Pass([this] { batches_.push_back(std::exchange(answers_, 0)); });
+              });
+  }
+  void GetValues(size_t count, uint64_t bytes) {
+    for (size_t i = 0; i < count; ++i) Get([bytes] { return engine::ReadAttempt::Spend(bytes); });
+  }
+  void Work(size_t worker = 0) {
+    while (workers_.all[worker]->RunOnce()) {
+    }
+  }
+
+  env::BatchGates gates_;
+  size_t answers_ = 0;
+  std::vector<size_t> batches_;
+  Stages workers_;
+  ReadLane keys_{&clock_, &in_flight_, {.threads = 2, .has_only_keys = true, .gates = &gates_}};
+};
+
+TEST_F(AnswersTest, SmallOnesLeaveTogetherAndTheLastDoNotWait) {
+  GetValues(2 * ReadLane::kMaxAnswers + 1, 100);
+  Work();
+  EXPECT_THAT(batches_, testing::ElementsAre(ReadLane::kMaxAnswers, ReadLane::kMaxAnswers, 1));
+  EXPECT_EQ(keys_.load().unfinished, 0u);
+}
+
+TEST_F(AnswersTest, ALargeOneLeavesAtOnceAndTakesTheOthersAlong) {
+  GetValues(3, 100);
+  GetValues(2, 100'000);
+  Work();
+  EXPECT_THAT(batches_, testing::ElementsAre(3, 1, 1));
+}
+
+TEST_F(AnswersTest, TheyLeaveWhileTheirThreadWaitsForTheDisk) {
+  GetValues(3, 100);
+  Get([this] {
+    if (!engine::ReadAttempt::MayUseDisk()) return engine::ReadAttempt::OnMiss();
+    const engine::DiskWait wait(/*is_large=*/false);
+    EXPECT_EQ(workers_.woken, (std::vector<size_t>{0, 1}));
+    Work(1);
+    EXPECT_THAT(batches_, testing::ElementsAre(3));
+    return absl::OkStatus();
+  });
+  Work();
+  EXPECT_THAT(batches_, testing::ElementsAre(3, 1));
+}
+
+TEST_F(AnswersTest, TheyLeaveWhenTheStoreStops) {
+  GetValues(2, 100);
+  for (int turn = 0; turn < 2; ++turn) workers_.all[0]->RunOnce();
+  keys_.Stop();
+  EXPECT_THAT(batches_, testing::ElementsAre(2));
 }
 
 TEST_F(ReadLaneTest, ThreadsServeOtherReadsWhileSomeHang) {
