@@ -186,7 +186,7 @@ Bytes Database::FromCache(const Log& log, uint64_t version, uint64_t number) {
 
 Bytes Database::FromStored(const Log& log, uint64_t version, uint64_t number, std::string stored) {
   MutexLock lock(mutex_);
-  PageCache::Image image{log.checkpoint_version, Bytes(std::move(stored))};
+  PageCache::Image image{log.checkpoint_version, Bytes(stored)};
   if (!log.has_ended()) cache_->Put({log.lineage, number}, image);
   return Patch(log, number, std::move(image), version);
 }
@@ -196,7 +196,7 @@ Bytes Database::Patch(const Log& log, uint64_t number, PageCache::Image image, u
   if (patches.empty()) return std::move(image.bytes);
   std::string page(image.bytes.view());
   for (const Log::VersionPatch& one : patches) ApplyPatch(one.patch, page);
-  image = {patches.back().version, Bytes(std::move(page))};
+  image = {patches.back().version, Bytes(page)};
   if (!log.has_ended()) cache_->Put({log.lineage, number}, image);
   return std::move(image.bytes);
 }

@@ -130,7 +130,7 @@ absl::StatusOr<Head> Writer::Checkpoint(Draft& draft, uint64_t id) {
     RETURN_IF_ERROR(draft.Read(number * kPageBytes, page));
     RETURN_IF_ERROR(txn_->Put(keys.Page(next.generation, number), page));
     if (to_cache.size() < 2 * Database::kMaxPatchedPages) {
-      to_cache.emplace_back(number, Bytes(std::move(page)));
+      to_cache.emplace_back(number, Bytes(page));
     }
   }
   RETURN_IF_ERROR(DeleteLog(head));

@@ -6,6 +6,8 @@
 #ifndef FLOTILLA_COMMON_BASE_BYTES_H_
 #define FLOTILLA_COMMON_BASE_BYTES_H_
 
+#include <atomic>
+#include <cstddef>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -27,21 +29,41 @@ inline std::string_view Trimmed(std::string_view text, std::string_view chars) {
 
 // A byte string that is never changed, so that copies share it: an entry's payload is held by the
 // log, by each follower's message and by the applier at once. Thread-safe as a shared_ptr is.
+//
+// A shared_ptr to a string would take two allocations, and a cache miss to learn the size.
 class Bytes {
  public:
   Bytes() = default;
-  explicit Bytes(std::string data)
-      : data_(data.empty() ? nullptr : std::make_shared<const std::string>(std::move(data))) {}
-  static Bytes Copy(std::string_view data) { return Bytes(std::string(data)); }
+  explicit Bytes(std::string_view data);
+  Bytes(const Bytes& other) : holders_(other.holders_), size_(other.size_) {
+    if (holders_ != nullptr) holders_->fetch_add(1, std::memory_order_relaxed);
+  }
+  Bytes(Bytes&& other) noexcept
+      : holders_(std::exchange(other.holders_, nullptr)), size_(std::exchange(other.size_, 0)) {}
+  Bytes& operator=(Bytes other) noexcept {
+    std::swap(holders_, other.holders_);
+    std::swap(size_, other.size_);
+    return *this;
+  }
+  ~Bytes() {
+    if (holders_ != nullptr) Release();
+  }
 
-  std::string_view view() const { return data_ ? std::string_view(*data_) : std::string_view(); }
-  size_t size() const { return data_ ? data_->size() : 0; }
-  bool empty() const { return size() == 0; }
+  std::string_view view() const { return empty() ? "" : std::string_view(text(), size_); }
+  size_t size() const { return size_; }
+  bool empty() const { return size_ == 0; }
 
   friend bool operator==(const Bytes& a, const Bytes& b) { return a.view() == b.view(); }
 
  private:
-  std::shared_ptr<const std::string> data_;
+  using Count = std::atomic<size_t>;
+
+  char* text() const { return reinterpret_cast<char*>(holders_ + 1); }
+  void Release();
+
+  // The text follows it in the same allocation.
+  Count* holders_ = nullptr;
+  size_t size_ = 0;
 };
 
 }  // namespace flotilla

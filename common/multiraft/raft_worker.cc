@@ -9,6 +9,17 @@
 #include "common/multiraft/peer_context.h"
 
 namespace flotilla::multiraft {
+namespace {
+
+// The next round is probably as large, and growing to that size would move its items several times.
+template <typename T>
+std::vector<T> TakeRound(std::vector<T>& items) {
+  std::vector<T> taken = std::exchange(items, {});
+  items.reserve(taken.size() + taken.size() / 2);
+  return taken;
+}
+
+}  // namespace
 
 RaftWorker::RaftWorker(int number, WorkerInbox* inbox, WorkerSinks sinks,
                        PeerEnvironment environment)
@@ -87,9 +98,9 @@ void RaftWorker::Flush() {
 void RaftWorker::SubmitLogWrite() {
   Round& round = env_.round;
   raftlog::LogWrite write;
-  write.changes = std::exchange(round.changes, {});
-  write.on_durable = [envelopes = std::exchange(round.after_durable, {}),
-                      appends = std::exchange(round.appends, {}),
+  write.changes = TakeRound(round.changes);
+  write.on_durable = [envelopes = TakeRound(round.after_durable),
+                      appends = TakeRound(round.appends),
                       callbacks = std::exchange(round.durable_callbacks, {}),
                       transport = sinks_.transport, inbox = inbox_]() mutable {
     if (!envelopes.empty()) transport->SendAll(envelopes);

@@ -29,7 +29,7 @@ Bytes EncodeConfChange(const ConfChange& change) {
     PutVarint64(out, step.peer.value());
   }
   PutLengthPrefixed(out, change.context.view());
-  return Bytes(std::move(out));
+  return Bytes(out);
 }
 
 absl::StatusOr<ConfChange> DecodeConfChange(std::string_view data) {
@@ -58,7 +58,7 @@ absl::StatusOr<ConfChange> DecodeConfChange(std::string_view data) {
   }
   std::string_view context;
   if (!GetLengthPrefixed(data, context) || !data.empty()) return Malformed("context");
-  change.context = Bytes::Copy(context);
+  change.context = Bytes(context);
   return change;
 }
 

@@ -156,7 +156,7 @@ std::string RecordValue(std::string_view key, std::string_view data) { return Va
 absl::StatusOr<raft::Entry> ParseEntry(std::string_view key, std::string_view value) {
   ASSIGN_OR_RETURN(const EntryView view, ViewOf(key, value));
   ASSIGN_OR_RETURN(const RowKey row, ParseKey(key));
-  return raft::Entry{view.term, row.index, view.type, Bytes::Copy(view.data)};
+  return raft::Entry{view.term, row.index, view.type, Bytes(view.data)};
 }
 
 absl::StatusOr<Term> ParseEntryTerm(std::string_view key, std::string_view value) {

@@ -30,9 +30,8 @@ absl::Status Decode(std::string_view data, uint64_t offset, const crypt::DataKey
                           region_id.value(), index.value()));
     }
     const std::string_view payload = stored.substr(kChecksumBytes);
-    entries.push_back(
-        {place.term, index, place.type,
-         key == nullptr ? Bytes::Copy(payload) : Bytes(DecryptStored(*key, payload))});
+    entries.push_back({place.term, index, place.type,
+                       key == nullptr ? Bytes(payload) : Bytes(DecryptStored(*key, payload))});
     ++index;
   }
   return absl::OkStatus();

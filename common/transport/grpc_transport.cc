@@ -109,6 +109,10 @@ class GrpcTransport::Link final : public StreamDelegate, public std::enable_shar
   bool FillNext(Message* message) override {
     raft::v1::EnvelopeBatch batch;
     const GrpcTransportOptions& options = shared_->options;
+    if (const size_t queued = queue_.size(); reads_packed_ && queued > 1) {
+      ReserveForPacking(std::min(queued, options.max_batch_messages),
+                        std::min(queue_.bytes(), options.max_batch_bytes), batch.mutable_packed());
+    }
     const auto add = [this, &batch](const net::Envelope& envelope) {
       // The receiver takes the packed ones first, so none may follow one that is not.
       const bool may_pack = reads_packed_ && batch.envelopes().empty();

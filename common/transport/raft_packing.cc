@@ -52,7 +52,7 @@ class PackedReader {
     is_cut_short_ |= size > data_.size();
     const std::string_view data = data_.substr(0, size);
     data_.remove_prefix(data.size());
-    return Bytes::Copy(data);
+    return Bytes(data);
   }
 
  private:
@@ -103,6 +103,12 @@ absl::Status UnpackOne(PackedReader& in, net::Envelope& envelope) {
 }
 
 }  // namespace
+
+void ReserveForPacking(size_t messages, size_t bytes, Packed* out) {
+  constexpr size_t kNumbersOfOneEntry = 15;
+  out->mutable_numbers()->Reserve(static_cast<int>(messages * kNumbersOfOneEntry));
+  out->mutable_data()->reserve(bytes);
+}
 
 bool TryPack(const net::Envelope& envelope, Packed* out) {
   if (!envelope.context.empty() || envelope.disk_full || envelope.log_needed_from != Index() ||

@@ -6,6 +6,8 @@
 #ifndef FLOTILLA_COMMON_TRANSPORT_RAFT_PACKING_H_
 #define FLOTILLA_COMMON_TRANSPORT_RAFT_PACKING_H_
 
+#include <cstddef>
+
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "common/net/envelope.h"
@@ -15,6 +17,9 @@ class PackedMessages;
 }  // namespace flotilla::raft::v1
 
 namespace flotilla::rpc {
+
+// Makes room for so many messages, whose entries take about `bytes`.
+void ReserveForPacking(size_t messages, size_t bytes, raft::v1::PackedMessages* out);
 
 // False, and `out` unchanged, if the envelope holds anything that the form has no place for.
 [[nodiscard]] bool TryPack(const net::Envelope& envelope, raft::v1::PackedMessages* out);

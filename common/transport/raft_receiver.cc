@@ -102,7 +102,7 @@ void RaftReceiver::DeliverMessages(raft::v1::EnvelopeBatch& batch) const {
   const env::WakeGate::Hold hold(gate_);
   for (const uint64_t worker : batch.pulses()) handler_(net::MakePulse(from, store_id_, worker));
   for (std::string& probe : *batch.mutable_probes())
-    handler_(net::MakeProbe(from, store_id_, Bytes(std::move(probe))));
+    handler_(net::MakeProbe(from, store_id_, Bytes(probe)));
   const absl::Status unpacked =
       Unpack(batch.packed(), from, store_id_, [&](net::Envelope&& envelope) {
         ++count;

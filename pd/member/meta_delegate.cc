@@ -42,7 +42,7 @@ absl::StatusOr<raft::Snapshot> DecodeInstalling(std::string_view record) {
   snapshot.meta.index = Index(applied.index());
   snapshot.meta.term = Term(applied.term());
   snapshot.meta.conf_state = ConfStateOf(applied);
-  snapshot.data = Bytes::Copy(data);
+  snapshot.data = Bytes(data);
   return snapshot;
 }
 

@@ -142,7 +142,7 @@ raft::ConfChange MakeConfChange(net::Epoch epoch, const std::vector<PeerChange>&
     change.steps.push_back({item.type, PeerId(item.peer.id())});
     PutLengthPrefixed(context, item.peer.SerializeAsString());
   }
-  change.context = Bytes(std::move(context));
+  change.context = Bytes(context);
   return change;
 }
 
@@ -203,7 +203,7 @@ raft::ConfChange MakeForcedChange(const raft::ConfChangeStep& step, const metapb
   change.steps.push_back(step);
   std::string context(1, kForcedMark);
   after.AppendToString(&context);
-  change.context = Bytes(std::move(context));
+  change.context = Bytes(context);
   return change;
 }
 

@@ -56,7 +56,7 @@ Bytes EncodeContext(const MessageContext& context) {
     out.push_back(kMergeYielded);
     yielded->source.AppendToString(&out);
   }
-  return Bytes(std::move(out));
+  return Bytes(out);
 }
 
 absl::StatusOr<MessageContext> DecodeContext(std::string_view data) {

@@ -377,7 +377,7 @@ absl::StatusOr<InstallRecord> DecodeInstallRecord(std::string_view data) {
   record.peer_id = PeerId(peer);
   record.snapshot.meta.term = Term(term);
   record.snapshot.meta.index = Index(index);
-  record.snapshot.data = Bytes::Copy(data);
+  record.snapshot.data = Bytes(data);
   return record;
 }
 

@@ -23,7 +23,7 @@ raftlog::LogBatch LogWrite(uint64_t number) {
   raftlog::LogChange change;
   change.region_id = RegionId(1 + number % 3);
   const std::string data(40 + number, static_cast<char>('a' + number));
-  change.entries = {{term, index, raft::EntryType::kNormal, Bytes::Copy(data)}};
+  change.entries = {{term, index, raft::EntryType::kNormal, Bytes(data)}};
   change.hard_state = raft::HardState{term, PeerId(1 + number), index};
   if (number == 10) change.truncate_to = raft::EntryId{Term(2), Index(1)};
   if (number % 5 == 0) change.records = {{"record", data}};

@@ -36,7 +36,7 @@ void ReadChecksummedRow(std::string_view data) {
 }
 
 void ReadEntry(std::string_view data) {
-  const raft::Entry entry{Term(4), Index(5), raft::EntryType::kConfChange, Bytes::Copy(data)};
+  const raft::Entry entry{Term(4), Index(5), raft::EntryType::kConfChange, Bytes(data)};
   const std::string key = raftlog::EntryKey(RegionId(3), entry.index);
   const std::string value = raftlog::EntryPrefix(key, entry).append(data);
   const auto read = raftlog::ParseEntry(key, value);
@@ -50,7 +50,7 @@ void ReadSegmentFrame(std::string_view payload, std::string_view damage) {
   constexpr uint64_t kSalt = 7;
   raftlog::LogChange written;
   written.region_id = RegionId(3);
-  written.entries = {{Term(4), Index(5), raft::EntryType::kNormal, Bytes::Copy(payload)}};
+  written.entries = {{Term(4), Index(5), raft::EntryType::kNormal, Bytes(payload)}};
   written.records = {{"name", std::string(payload)}};
   std::string bytes;
   raftlog::EncodeFrame({.sequence = 9, .oldest_segment = 1}, {{written}}, kSalt, bytes);

@@ -213,7 +213,7 @@ void MemoryLogEngine::Corrupt(RegionId region_id, Index index) {
   if (entry.data.empty()) return;
   std::string data(entry.data.view());
   data.back() = static_cast<char>(static_cast<unsigned char>(data.back()) ^ 1u);
-  entry.data = Bytes(std::move(data));
+  entry.data = Bytes(data);
 }
 
 }  // namespace flotilla::raftlog

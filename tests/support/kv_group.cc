@@ -196,7 +196,7 @@ raft::Snapshot KvGroupStorage::MakeSnapshot() const {
   return {.meta = {.index = state->applied.index,
                    .term = state->applied.term,
                    .conf_state = state->conf_state},
-          .data = Bytes(std::move(data))};
+          .data = Bytes(data)};
 }
 
 void KvGroupStorage::Install(const KvInstallation& installation) const {
@@ -263,7 +263,7 @@ KvInstallation DecodeInstallation(std::string_view data) {
   std::string_view payload;
   CHECK(GetLengthPrefixed(data, conf) && GetLengthPrefixed(data, payload));
   meta.conf_state = DecodeConf(conf);
-  installation.snapshot.data = Bytes::Copy(payload);
+  installation.snapshot.data = Bytes(payload);
   return installation;
 }
 

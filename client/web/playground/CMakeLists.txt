@@ -15,7 +15,7 @@ if(NOT FLOTILLA_WASM_FOUND)
   return()
 endif()
 
-flotilla_wasm_object(raft common/raft/*.cc common/base/coding.cc)
+flotilla_wasm_object(raft common/raft/*.cc common/base/bytes.cc common/base/coding.cc)
 flotilla_wasm_object(playground client/web/playground/*.cc client/web/playground/wasi/exports.cc
   common/base/json_writer.cc common/env/random.cc)
 set(objects ${CMAKE_CURRENT_BINARY_DIR}/raft.o ${CMAKE_CURRENT_BINARY_DIR}/playground.o)

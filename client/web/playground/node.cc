@@ -83,7 +83,7 @@ void Node::TransferLeadership(PeerId target) {
 }
 
 absl::Status Node::Propose(std::string value) {
-  absl::Status status = raw_->Propose({Bytes(std::move(value))});
+  absl::Status status = raw_->Propose({Bytes(value)});
   HandleReadys();
   return status;
 }

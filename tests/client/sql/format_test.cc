@@ -65,11 +65,11 @@ TEST(SqlFormatTest, NamesCannotReachOtherKeys) {
 
 TEST(SqlPageCacheTest, TheLeastRecentlyUsedPageLeavesAndOlderVersionsDoNotEnter) {
   PageCache cache(2 * kPageBytes);
-  cache.Put({1, 0}, {5, Bytes::Copy("a")});
-  cache.Put({1, 1}, {5, Bytes::Copy("b")});
-  cache.Put({1, 0}, {4, Bytes::Copy("old")});
+  cache.Put({1, 0}, {5, Bytes("a")});
+  cache.Put({1, 1}, {5, Bytes("b")});
+  cache.Put({1, 0}, {4, Bytes("old")});
   EXPECT_EQ(cache.Find({1, 0}).value().bytes.view(), "a");
-  cache.Put({2, 1}, {5, Bytes::Copy("c")});
+  cache.Put({2, 1}, {5, Bytes("c")});
   EXPECT_FALSE(cache.Find({1, 1}).has_value());
   EXPECT_TRUE(cache.Find({1, 0}).has_value());
   EXPECT_EQ(cache.figures().bytes, 2 * kPageBytes);

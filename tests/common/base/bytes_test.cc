@@ -23,11 +23,20 @@ TEST(BytesTest, TheViewOutlivesTheFirstHolder) {
   EXPECT_NE(first, second);
 }
 
+TEST(BytesTest, AHolderMayBeAssignedItselfOrAPartOfItsText) {
+  Bytes bytes("some text");
+  const Bytes& same = bytes;
+  bytes = same;
+  EXPECT_EQ(bytes.view(), "some text");
+  bytes = Bytes(bytes.view().substr(5));
+  EXPECT_EQ(bytes.view(), "text");
+}
+
 TEST(BytesTest, EmptyHasNoSize) {
   EXPECT_TRUE(Bytes().empty());
   EXPECT_EQ(Bytes(""), Bytes());
   EXPECT_EQ(Bytes().view(), "");
-  EXPECT_EQ(Bytes::Copy(std::string_view("a\0b", 3)).size(), 3u);
+  EXPECT_EQ(Bytes(std::string_view("a\0b", 3)).size(), 3u);
 }
 
 TEST(BytesTest, ViewsCrossTheBorderToAbseilWhole) {

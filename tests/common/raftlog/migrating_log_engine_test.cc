@@ -53,7 +53,7 @@ class MigratingLogEngineTest : public ::testing::Test {
     for (raft::Entry& entry : batch.changes[0].entries) {
       std::string data(200 * kKiB, '\0');
       for (char& c : data) c = static_cast<char>(random.Next());
-      entry.data = Bytes(std::move(data));
+      entry.data = Bytes(data);
     }
     batch.changes[0].hard_state = raft::HardState{Term(2), PeerId(5), Index(49)};
     batch.changes[1].entries.back().type = raft::EntryType::kConfChange;

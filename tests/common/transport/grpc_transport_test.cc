@@ -25,8 +25,7 @@ using ::testing::HasSubstr;
 
 net::Envelope Message(uint64_t region, uint64_t to_store, std::string payload = "") {
   raft::AppendRequest append;
-  append.entries.push_back(
-      {Term(1), Index(1), raft::EntryType::kNormal, Bytes(std::move(payload))});
+  append.entries.push_back({Term(1), Index(1), raft::EntryType::kNormal, Bytes(payload)});
   net::Envelope envelope;
   envelope.region_id = RegionId(region);
   envelope.from_store = StoreId(1);

@@ -14,7 +14,7 @@ using ::testing::HasSubstr;
 
 raft::Entry MakeEntry(uint64_t term, uint64_t index, std::string data,
                       raft::EntryType type = raft::EntryType::kNormal) {
-  return {Term(term), Index(index), type, Bytes(std::move(data))};
+  return {Term(term), Index(index), type, Bytes(data)};
 }
 
 net::Envelope Wrap(raft::MessageBody body) {

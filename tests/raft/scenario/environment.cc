@@ -166,7 +166,7 @@ absl::Status Environment::Apply(Node& node, const std::vector<Entry>& entries) {
     node.state.meta.term = entry.term;
     node.state.meta.index = entry.index;
   }
-  node.state.data = Bytes(std::move(data));
+  node.state.data = Bytes(data);
   return absl::OkStatus();
 }
 

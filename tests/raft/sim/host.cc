@@ -11,7 +11,7 @@ Snapshot ToSnapshot(const AppState& state) {
   std::string data;
   PutBigEndian64(data, state.hash);
   return {.meta = {.index = state.at.index, .term = state.at.term, .conf_state = state.conf},
-          .data = Bytes(std::move(data))};
+          .data = Bytes(data)};
 }
 
 AppState FromSnapshot(const Snapshot& snapshot) {
