@@ -40,6 +40,8 @@ class Row:
     disk: str = CACHED
     flags: list[str] = dataclasses.field(default_factory=list)
     has_link_delay: bool = False
+    # Compactions need this long to reach their steady state, and as long again to show it. Such a row has one round.
+    least_seconds: float = 0
 
 
 def rows_of(options: argparse.Namespace) -> dict[str, Row]:
@@ -67,6 +69,10 @@ def rows_of(options: argparse.Namespace) -> dict[str, Row]:
                               dataclasses.replace(near_bank, regions=4), [transfers], has_link_delay=True),
         "tenfold-reads": Row("ten times the memory budget: reads", tenfold, [reads], UNCACHED, budget),
         "tenfold-writes": Row("ten times the memory budget: writes", tenfold, [writes], UNCACHED, budget),
+        "large-writes": Row(f"writes of 1 KiB in {20 * options.scale:g} GB", large(20e9), [writes],
+                            least_seconds=300 * options.scale),
+        "many-writes": Row(f"writes in {scaled(5e6):,} keys, three stores", Data(scaled(5e6), stores=3), [writes],
+                           least_seconds=90 * options.scale),
         "cold-reads": Row(f"page cache emptied: reads of {12 * options.scale:g} GB", large(12e9), [reads], UNCACHED),
         "cold-transfers": Row("page cache emptied: transfers", accounts, [transfers], UNCACHED, small_cache),
     }
@@ -122,12 +128,13 @@ def run_row(setting: Setting, name: str, row: Row, options: argparse.Namespace) 
     """Returns the rounds of each side."""
     sides = list(enumerate(options.folders))
     runs: list[list[Figures]] = [[] for _ in sides]
-    for number in range(1 if name == HOUR else options.rounds):
+    warm_up, seconds = max(options.warm_up, row.least_seconds), max(options.seconds, row.least_seconds)
+    for number in range(1 if name == HOUR or row.least_seconds else options.rounds):
         for side, programs in sides if number % 2 == 0 else sides[::-1]:
             loader = programs if options.load_each else options.folders[0]
             with running(setting, programs, loader, row.data, row.flags, row.has_link_delay * options.link_ms / 1000) as cluster:
                 figures = (endure(cluster, row, options) if name == HOUR else
-                           measure(cluster, row.clients, options.warm_up, options.seconds, disk_of(cluster, row)))
+                           measure(cluster, row.clients, warm_up, seconds, disk_of(cluster, row)))
                 runs[side].append(figures | {"store_command": cluster.stores[0].command,
                                              "regions": len(cluster.cli("region", "list")["regions"])})
             print(f"real_server: {name}, {programs}: {figures['per_second']:,.0f}/s, {figures['failed']} failed",
