@@ -184,7 +184,8 @@ Bytes Database::FromCache(const Log& log, uint64_t version, uint64_t number) {
   return log.Between(number, version, image->version).empty() ? image->bytes : Bytes();
 }
 
-Bytes Database::FromStored(const Log& log, uint64_t version, uint64_t number, std::string stored) {
+Bytes Database::FromStored(const Log& log, uint64_t version, uint64_t number,
+                           std::string_view stored) {
   MutexLock lock(mutex_);
   PageCache::Image image{log.checkpoint_version, Bytes(stored)};
   if (!log.has_ended()) cache_->Put({log.lineage, number}, image);

@@ -49,7 +49,7 @@ class Database : public std::enable_shared_from_this<Database> {
   // For View. The page at `version`, if the cache and the log suffice. Otherwise it is empty.
   Bytes FromCache(const Log& log, uint64_t version, uint64_t number);
   // For View. The page at `version`, given what the log's checkpoint has stored.
-  Bytes FromStored(const Log& log, uint64_t version, uint64_t number, std::string stored);
+  Bytes FromStored(const Log& log, uint64_t version, uint64_t number, std::string_view stored);
 
   // For Writer. The pages that the log has patches for, in any order.
   std::vector<uint64_t> PatchedPages(const Log& log);

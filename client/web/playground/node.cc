@@ -82,7 +82,7 @@ void Node::TransferLeadership(PeerId target) {
   HandleReadys();
 }
 
-absl::Status Node::Propose(std::string value) {
+absl::Status Node::Propose(std::string_view value) {
   absl::Status status = raw_->Propose({Bytes(value)});
   HandleReadys();
   return status;

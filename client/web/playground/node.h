@@ -41,7 +41,7 @@ class Node final : private raft::LogReader {
   void Receive(const raft::Message& message);
   void Campaign();
   void TransferLeadership(PeerId target);
-  absl::Status Propose(std::string value);
+  absl::Status Propose(std::string_view value);
   absl::Status ProposeConfChange(const raft::ConfChange& change);
 
   PeerId id() const { return config_.id; }

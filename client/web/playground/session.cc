@@ -79,7 +79,7 @@ absl::Status OnMessage(Simulation& simulation, const Fields& arguments) {
 absl::Status OnPropose(Simulation& simulation, const Fields& arguments) {
   ASSIGN_OR_RETURN(const PeerId leader, ParseNode(arguments[0]));
   if (arguments[1].empty()) return absl::InvalidArgumentError("the value must not be empty");
-  return simulation.Propose(leader, std::string(arguments[1]));
+  return simulation.Propose(leader, arguments[1]);
 }
 
 absl::Status OnTransfer(Simulation& simulation, const Fields& arguments) {

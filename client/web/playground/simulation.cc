@@ -154,9 +154,9 @@ absl::Status Simulation::Campaign(Node& node) {
   return absl::OkStatus();
 }
 
-absl::Status Simulation::Propose(PeerId leader, std::string value) {
+absl::Status Simulation::Propose(PeerId leader, std::string_view value) {
   ASSIGN_OR_RETURN(Node * node, FindLeader(leader));
-  RETURN_IF_ERROR(node->Propose(std::move(value)));
+  RETURN_IF_ERROR(node->Propose(value));
   Record(true, "Proposed entry " + std::to_string(node->log().size()) + " to " + NodeName(leader));
   return absl::OkStatus();
 }

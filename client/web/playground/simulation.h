@@ -48,7 +48,7 @@ class Simulation {
   // Actions. One that fails changes nothing.
   absl::Status Act(NodeAction action, PeerId id);
   absl::Status Act(MessageAction action, uint64_t message_id);
-  absl::Status Propose(PeerId leader, std::string value);
+  absl::Status Propose(PeerId leader, std::string_view value);
   absl::Status TransferLeadership(PeerId leader, PeerId target);
   // Starts the nodes that do not exist yet. With `stay_joint` the group remains in joint consensus
   // until LeaveJoint.
