@@ -191,7 +191,10 @@ absl::Status Store::Impl::OpenEngines() {
       Pacer(WorkPace::kCheckFactor * WorkPace::kMaxExportedPerSecond, storage_.AreClientsWell(),
             WorkPace::kCheckFactor * Pacer::kMinPerSecond),
       &base_.clock);
-  // Before the engines: on a full disk they need the reserve.
+  // Before the engines: on a full disk they need the reserves.
+  storage_.compaction_reserve.emplace(&base_.files, config_.data_dir, config_.storage.reserve_bytes,
+                                      &base_.clock,
+                                      [this] { return engine::RoomForLevel0(*storage_.engine); });
   storage_.disk = std::make_unique<disk::DiskReserve>(
       &base_.files, config_.data_dir, config_.storage.reserve_bytes, &base_.clock, &base_.metrics);
   RETURN_IF_ERROR(storage_.keys->MaybeBeginInNewDirectory(base_.clock.WallMillis()));
@@ -199,6 +202,7 @@ absl::Status Store::Impl::OpenEngines() {
   data.keys = storage_.keys->keyring();
   data.metrics = &base_.metrics;
   data.fail_stop = &base_.fail_stop;
+  data.free_space = [this] { storage_.compaction_reserve->Release(); };
   data.on_exported = [pace = storage_.export_pace.get()](uint64_t bytes) { pace->OnDone(bytes); };
   ASSIGN_OR_RETURN(storage_.engine, engine::RocksKvEngine::Open(config_.data_dir + "/data", data));
   storage_.reclaimer = std::make_unique<engine::SpaceReclaimer>(
@@ -263,6 +267,7 @@ absl::Status Store::Impl::OpenCore() {
                       [engine = storage_.engine.get(), log_engine = storage_.log_engine.get()] {
                         return engine->DiskBytes() + log_engine->ApproximateBytes();
                       }));
+  exchange_->scheduler.Add(&*storage_.compaction_reserve);
   exchange_->scheduler.Add(storage_.reclaimer.get());
   storage_.scrub->AddTo(exchange_->scheduler);
   exchange_->scheduler.Add(&storage_.options_updater.emplace(

@@ -11,6 +11,7 @@
 #include "common/diagnostics/debug_service.h"
 #include "common/disk/disk_reserve.h"
 #include "common/encryption/keeper.h"
+#include "common/engine/compaction_reserve.h"
 #include "common/engine/rocks_kv_engine.h"
 #include "common/engine/rocks_table_format.h"
 #include "common/engine/space_reclaimer.h"
@@ -102,6 +103,7 @@ struct Storage {
   std::unique_ptr<env::ThreadScheduler> writer_thread;
   StoreIdentity identity;
   uint64_t generation = 0;
+  std::optional<engine::CompactionReserve> compaction_reserve;
   std::unique_ptr<disk::DiskReserve> disk;
   std::unique_ptr<ClientLatency> client_latency;
   std::unique_ptr<WorkPace> export_pace;

@@ -47,12 +47,16 @@ FlushState RocksFlushSizes::state() const {
 
 // The level is as large as what is merged into it. That may be much less than the memtables hold,
 // because a hot region, deletions or another column family can start flushes early.
-uint64_t RocksFlushSizes::FirstLevelBytes(uint32_t family_id) {
+//
+// RocksDB also compacts level 0 when that is as large as this level. So on a disk that fills, the
+// compaction starts while it still fits.
+uint64_t RocksFlushSizes::FirstLevelBytes(uint32_t family_id, uint64_t free_bytes) {
   MutexLock lock(mutex_);
   const std::deque<uint64_t>& sizes = flushed_[family_id];
   if (state_.preferred_bytes == 0 || sizes.empty()) return min_level_bytes_;
   const uint64_t mean = std::reduce(sizes.begin(), sizes.end()) / sizes.size();
-  return std::max(min_level_bytes_, std::bit_ceil(kLevel0Tables * mean));
+  return std::max(min_level_bytes_,
+                  std::min(std::bit_ceil(kLevel0Tables * mean), std::bit_floor(free_bytes / 2)));
 }
 
 absl::Status RocksFlushSizes::Fit(const RocksKvEngine& engine) {
@@ -64,11 +68,14 @@ absl::Status RocksFlushSizes::Fit(const RocksKvEngine& engine) {
     MutexLock lock(mutex_);
     state_.preferred_bytes = steps == 0 ? 0 : bytes;
   }
+  uint64_t free_bytes = 0;
+  if (!engine.db().GetEnv()->GetFreeSpace(engine.db().GetName(), &free_bytes).ok())
+    free_bytes = UINT64_MAX;
   for (int i = 0; i < kColumnFamilyCount; ++i) {
     const auto cf = static_cast<ColumnFamily>(i);
     const uint64_t memtable =
         cf == ColumnFamily::kLock ? std::min(bytes, kMaxLockMemtableBytes) : bytes;
-    const uint64_t level = FirstLevelBytes(engine.handle(cf)->GetID());
+    const uint64_t level = FirstLevelBytes(engine.handle(cf)->GetID(), free_bytes);
     // It looks each time, because RocksDB may revert a change of options that races with a flush.
     const rocksdb::Options now = engine.db().GetOptions(engine.handle(cf));
     if (now.write_buffer_size == memtable && now.max_bytes_for_level_base == level) continue;

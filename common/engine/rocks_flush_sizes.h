@@ -32,7 +32,7 @@ class RocksFlushSizes final : public rocksdb::EventListener {
   absl::Status Fit(const RocksKvEngine& engine);
 
  private:
-  uint64_t FirstLevelBytes(uint32_t family_id);
+  uint64_t FirstLevelBytes(uint32_t family_id, uint64_t free_bytes);
 
   const uint64_t min_bytes_;
   const uint64_t max_bytes_;

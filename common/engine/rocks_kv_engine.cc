@@ -254,7 +254,9 @@ absl::StatusOr<std::unique_ptr<RocksKvEngine>> RocksKvEngine::Open(const std::st
   if (base::RedactsLogs()) db_options.info_log = std::make_shared<SilentLogger>();
   RETURN_IF_ERROR(VerifyRecordFiles(db_options.env, path));
   if (const uint64_t keep_free = options.keep_free_bytes; keep_free > 0) {
-    db_options.env = engine->envs_.emplace_back(LimitMerges(db_options.env, keep_free)).get();
+    db_options.env =
+        engine->envs_.emplace_back(LimitMerges(db_options.env, keep_free, options.free_space))
+            .get();
   }
   rocksdb::DB* db = nullptr;
   std::vector<rocksdb::ColumnFamilyHandle*> handles;

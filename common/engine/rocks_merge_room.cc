@@ -17,11 +17,12 @@ using rocksdb::Slice;
 class LimitedFile final : public rocksdb::FSWritableFileOwnerWrapper {
  public:
   LimitedFile(std::unique_ptr<rocksdb::FSWritableFile> file, std::string path,
-              rocksdb::FileSystem* files, uint64_t keep_free)
+              rocksdb::FileSystem* files, uint64_t keep_free, std::function<void()> free_space)
       : FSWritableFileOwnerWrapper(std::move(file)),
         path_(std::move(path)),
         files_(files),
-        keep_free_(keep_free) {}
+        keep_free_(keep_free),
+        free_space_(std::move(free_space)) {}
 
   IOStatus Append(const Slice& data, const IOOptions& options, IODebugContext* debug) override {
     const IOStatus room = CheckRoom(options, debug);
@@ -40,12 +41,14 @@ class LimitedFile final : public rocksdb::FSWritableFileOwnerWrapper {
 
  private:
   bool IsMerge() { return GetIOPriority() == rocksdb::Env::IO_LOW; }
-  IOStatus CheckRoom(const IOOptions& options, IODebugContext* debug) {
+  bool HasRoom(const IOOptions& options, IODebugContext* debug) {
     uint64_t free = 0;
-    if (!IsMerge() || !files_->GetFreeSpace(path_, options, &free, debug).ok() ||
-        free >= keep_free_) {
-      return IOStatus::OK();
-    }
+    return !files_->GetFreeSpace(path_, options, &free, debug).ok() || free >= keep_free_;
+  }
+  IOStatus CheckRoom(const IOOptions& options, IODebugContext* debug) {
+    if (HasRoom(options, debug)) return IOStatus::OK();
+    if (free_space_ != nullptr) free_space_();
+    if (!IsMerge() || HasRoom(options, debug)) return IOStatus::OK();
     IOStatus full = IOStatus::NoSpace("compaction: free space is kept for the Raft log", path_);
     full.SetRetryable(true);  // As RocksDB's POSIX files say.
     return full;
@@ -54,12 +57,14 @@ class LimitedFile final : public rocksdb::FSWritableFileOwnerWrapper {
   const std::string path_;
   rocksdb::FileSystem* const files_;
   const uint64_t keep_free_;
+  const std::function<void()> free_space_;
 };
 
 class LimitedFileSystem final : public rocksdb::FileSystemWrapper {
  public:
-  LimitedFileSystem(const std::shared_ptr<rocksdb::FileSystem>& base, uint64_t keep_free)
-      : FileSystemWrapper(base), keep_free_(keep_free) {}
+  LimitedFileSystem(const std::shared_ptr<rocksdb::FileSystem>& base, uint64_t keep_free,
+                    std::function<void()> free_space)
+      : FileSystemWrapper(base), keep_free_(keep_free), free_space_(std::move(free_space)) {}
 
   const char* Name() const override { return "flotilla.LimitedFileSystem"; }
 
@@ -68,21 +73,24 @@ class LimitedFileSystem final : public rocksdb::FileSystemWrapper {
                            IODebugContext* debug) override {
     IOStatus status = FileSystemWrapper::NewWritableFile(path, options, result, debug);
     if (status.ok() && (path.ends_with(".sst") || path.ends_with(".blob"))) {
-      *result = std::make_unique<LimitedFile>(std::move(*result), path, target(), keep_free_);
+      *result = std::make_unique<LimitedFile>(std::move(*result), path, target(), keep_free_,
+                                              free_space_);
     }
     return status;
   }
 
  private:
   const uint64_t keep_free_;
+  const std::function<void()> free_space_;
 };
 
 }  // namespace
 
-std::unique_ptr<rocksdb::Env> LimitMerges(rocksdb::Env* base, uint64_t keep_free) {
+std::unique_ptr<rocksdb::Env> LimitMerges(rocksdb::Env* base, uint64_t keep_free,
+                                          std::function<void()> free_space) {
   if (base == nullptr) base = rocksdb::Env::Default();
   return rocksdb::NewCompositeEnv(
-      std::make_shared<LimitedFileSystem>(base->GetFileSystem(), keep_free));
+      std::make_shared<LimitedFileSystem>(base->GetFileSystem(), keep_free, std::move(free_space)));
 }
 
 }  // namespace flotilla::engine

@@ -9,13 +9,16 @@
 #include <rocksdb/env.h>
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 
 namespace flotilla::engine {
 
 // Wraps `base` (null: the file system) so that compaction writes fail with NoSpace as soon as less
-// than `keep_free` bytes of the disk are free.
-std::unique_ptr<rocksdb::Env> LimitMerges(rocksdb::Env* base, uint64_t keep_free);
+// than `keep_free` bytes of the disk are free. Before that, they and flushes call `free_space`,
+// unless it is null.
+std::unique_ptr<rocksdb::Env> LimitMerges(rocksdb::Env* base, uint64_t keep_free,
+                                          std::function<void()> free_space);
 
 }  // namespace flotilla::engine
 

@@ -61,6 +61,8 @@ struct RocksKvOptions {
   // A compaction fails and is retried if it would leave less free disk space than this; 0: no
   // limit.
   uint64_t keep_free_bytes = 0;
+  // A flush or compaction that finds less calls this before it writes, unless it is null.
+  std::function<void()> free_space;
   // Open table files; -1: all stay open.
   int max_open_files = 4096;
   // Null: nothing is counted.

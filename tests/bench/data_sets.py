@@ -128,7 +128,7 @@ def copy_cluster(source: pathlib.Path, target: pathlib.Path, store_flags: list[s
         else:
             shutil.copy2(old, new)
 
-    shutil.copytree(source / "data", target / "data", copy_function=copy, ignore=shutil.ignore_patterns("RESERVE"))
+    shutil.copytree(source / "data", target / "data", copy_function=copy, ignore=shutil.ignore_patterns("RESERVE*"))
     state = target / "data" / "cluster.json"
     state.write_text(json.dumps(json.loads(state.read_text()) | {"store_flags": store_flags}))
 

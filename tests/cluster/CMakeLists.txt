@@ -64,6 +64,8 @@ flotilla_cluster_script(cluster_keys_test encryption_test.py "KeysTest;RotationT
 flotilla_cluster_script(cluster_vault_test encryption_test.py VaultTest)
 flotilla_cluster_script(cluster_restart_test restart_test.py "StoresTest;FirstStartTest;MembersTest")
 flotilla_cluster_script(cluster_debug_test debug_test.py "BundleTest;PagesTest;LiveOptionsTest")
+flotilla_cluster_script(cluster_sudden_fill_test sudden_fill_test.py SuddenFillTest)
+set_tests_properties(cluster_sudden_fill_test PROPERTIES LABELS "slow;full;processes")
 flotilla_cluster_script(cluster_hung_read_test hung_read_test.py HungReadTest)
 flotilla_cluster_script(cluster_hung_read_time_test hung_read_test.py HungReadTimeTest RUN_SERIAL TRUE)
 flotilla_cluster_script(cluster_slow_peers_test slow_peers_test.py SlowPeersTest RUN_SERIAL TRUE)

@@ -3,11 +3,14 @@
 #include <gtest/gtest.h>
 #include <rocksdb/db.h>
 
+#include <atomic>
 #include <memory>
 #include <string>
 
 #include "common/base/check.h"
+#include "common/engine/compaction_reserve.h"
 #include "common/env/posix_file_system.h"
+#include "tests/common/engine/failing_env.h"
 
 namespace flotilla::engine {
 namespace {
@@ -25,6 +28,9 @@ class RocksFlushSizesTest : public ::testing::Test {
     options.memtable_bytes = kSmallest;
     options.max_memtable_bytes = kLargest;
     options.first_level_bytes = kFirstLevel;
+    options.env = disk_.env();
+    options.keep_free_bytes = 1;
+    options.free_space = [this] { ++requests_for_space_; };
     engine_ = RocksKvEngine::Open(path_, options).value();
   }
   void TearDown() override {
@@ -48,6 +54,8 @@ class RocksFlushSizesTest : public ::testing::Test {
 
   env::PosixFileSystem files_;
   const std::string path_ = ::testing::TempDir() + "rocks_flush_sizes_test";
+  FailingEnv disk_;
+  std::atomic<int> requests_for_space_{0};
   std::unique_ptr<RocksKvEngine> engine_;
 };
 
@@ -84,6 +92,33 @@ TEST_F(RocksFlushSizesTest, TheFirstLevelFollowsTheFlushesAndNotTheMemtable) {
   for (unsigned i = 0; i < kLevel0Tables; ++i) Flush("b", 100 * kKiB);
   EXPECT_EQ(LevelBytes(), kMiB);
   EXPECT_EQ(MemtableBytes(), kLargest);
+}
+
+TEST_F(RocksFlushSizesTest, OnAFullDiskAFlushAsksForSpaceAndTheFirstLevelShrinks) {
+  Flush("a", 12 * kMiB);
+  ASSERT_GT(LevelBytes(), kFirstLevel);
+  EXPECT_EQ(requests_for_space_, 0);
+  disk_.Fail(FileOperation::kCreate, "no file", FileFault::kNoSpace);  // Nothing is free.
+  CHECK_OK(engine_->FitSizes());
+  EXPECT_EQ(LevelBytes(), kFirstLevel);
+
+  ASSERT_TRUE(engine_->db().SetOptions({{"disable_auto_compactions", "true"}}).ok());
+  Flush("b", kKiB);
+  EXPECT_GT(requests_for_space_, 0);
+}
+
+TEST_F(RocksFlushSizesTest, TheRoomForLevel0CoversItAndTheLevelBelow) {
+  EXPECT_EQ(RoomForLevel0(*engine_), 0);
+  ASSERT_TRUE(engine_->db().SetOptions({{"disable_auto_compactions", "true"}}).ok());
+  const auto mib = [this] { return RoomForLevel0(*engine_) / kMiB; };
+  Flush("a", 10 * kMiB);
+  EXPECT_EQ(mib(), 10 + 10);
+  const std::string huge = std::to_string(kGiB);
+  ASSERT_TRUE(engine_->db().SetOptions({{"max_bytes_for_level_base", huge}}).ok());
+  ASSERT_TRUE(engine_->db().CompactRange({}, nullptr, nullptr).ok());
+  EXPECT_EQ(mib(), 0 + 10);
+  Flush("a", 2 * kMiB);
+  EXPECT_EQ(mib(), 2 + 10);
 }
 
 }  // namespace
