@@ -19,11 +19,11 @@ class LentThreadTest : public ::testing::Test, public Stage {
   static constexpr auto kPatience = std::chrono::seconds(30);
   using Job = std::function<void()>;
 
-  LentThreadTest() {
+  void SetUp() override {
     inbox_.SetWaker(scheduler_->Add(this));
     scheduler_->Start();
   }
-  ~LentThreadTest() override { scheduler_.reset(); }
+  void TearDown() override { scheduler_.reset(); }
 
   std::string_view name() const override { return "jobs"; }
   bool is_brief() const override { return is_brief_; }
