@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 """Another process fills the disk of a store whose level 0 is several times as large as `storage.reserve`."""
-import os
 import pathlib
 import shutil
 import subprocess
@@ -42,8 +41,11 @@ class SuddenFillTest(unittest.TestCase):
         reserve = self.cluster.data / "store-1/RESERVE.compactions"
         await_that("its room is held", lambda: reserve.stat().st_size >= 200 * MIB, despite=(FileNotFoundError,))
         before = self.table_bytes()
-        with (self.disk / "filler").open("wb") as filler:
-            os.posix_fallocate(filler.fileno(), 0, shutil.disk_usage(self.disk).free - 24 * MIB)
+        # The store must not take or give up space between the measurement and the change.
+        self.cluster.stores[0].freeze()
+        size = shutil.disk_usage(self.disk).used + 24 * MIB
+        subprocess.run(["mount", "-o", f"remount,size={size}", self.disk], check=True)
+        self.cluster.stores[0].thaw()
 
         self.cluster.run("kv", "delete", "--prefix", "doomed/", "--yes")
         await_that("the space is free", lambda: self.table_bytes() <= before - 180 * MIB)
