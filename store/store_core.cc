@@ -116,6 +116,7 @@ StoreCore::StoreCore(const StoreCoreOptions& options, const StoreIdentity& ident
                    }),
       manager_({.store_id = identity.store_id,
                 .engine = deps_.engine,
+                .log_engine = deps_.log_engine,
                 .clock = deps_.clock,
                 .transport = deps_.transport,
                 .pd = deps_.pd,

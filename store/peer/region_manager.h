@@ -34,6 +34,7 @@ namespace flotilla::store {
 struct RegionManagerDependencies {
   StoreId store_id;
   engine::KvEngine* engine = nullptr;
+  const raftlog::LogEngine* log_engine = nullptr;
   const env::Clock* clock = nullptr;
   net::Transport* transport = nullptr;
   pdclient::PdClient* pd = nullptr;

@@ -67,7 +67,8 @@ void RegionPeer::Publish(Region region) {
 
 void RegionPeer::OnStart(multiraft::PeerHandle* handle) {
   handle_ = handle;
-  now_ = leader_seen_ = env_.clock->Now();
+  replay_end_ = handle->node().commit();
+  now_ = leaderless_.since = env_.clock->Now();
   published_->term = handle->node().term().value();
 }
 
@@ -116,7 +117,7 @@ bool RegionPeer::AcceptMessage(const net::Envelope& envelope) {
   const raft::Message& message = envelope.message;
   if (message.to != self_.peer_id) {
     // The region has a later peer on this store, so this one was removed without notice.
-    if (message.to > self_.peer_id && envelope.epoch.conf_ver > conf_ver()) {
+    if (message.to > self_.peer_id && envelope.epoch.conf_ver > conf_ver() && !is_replaying()) {
       LOG_INFO("region {} peer {}: replaced by peer {}", self_.region_id, self_.peer_id,
                message.to);
       destroying_ = true;
@@ -367,7 +368,7 @@ void RegionPeer::TellRemoved(StoreId store, PeerId removed) {
 void RegionPeer::OnConfChanged(const raft::ConfState&) {}
 
 void RegionPeer::OnRemovedNotice(const metapb::Region& region, PeerId removed) {
-  if (destroying_ || removed != self_.peer_id) return;
+  if (destroying_ || removed != self_.peer_id || is_replaying()) return;
   const Region newer(region);
   if (newer.epoch().conf_ver <= conf_ver() || newer.FindPeer(self_.peer_id) != nullptr) return;
   // The sender has applied the merge, but this store has not yet: the target's peer would not find
@@ -445,8 +446,8 @@ void RegionPeer::CheckGrowth() {
 }
 
 void RegionPeer::AskForMembership(env::Instant now) {
-  if (now - leader_seen_ < env_.config.leader_missing_timeout) return;
-  leader_seen_ = now;
+  if (now - leaderless_.since < env_.config.leader_missing_timeout) return;
+  leaderless_.since = now;
   std::map<PeerId, StoreId> others = learnt_stores_;
   if (view_ != nullptr) {
     for (const metapb::Peer& peer : view_->region.meta().peers()) {
@@ -457,13 +458,10 @@ void RegionPeer::AskForMembership(env::Instant now) {
     env_.manager->SendToStore(AskWhetherMember(self_, peer, store));
   }
   // The known members may all have been removed too, so also ask PD.
-  if (std::exchange(asked_in_vain_, true)) env_.members->Ask(self_);
+  if (std::exchange(leaderless_.has_asked, true)) env_.members->Ask(self_);
 }
 
-void RegionPeer::SawLeader(env::Instant now) {
-  leader_seen_ = now;
-  asked_in_vain_ = false;
-}
+void RegionPeer::SawLeader(env::Instant now) { leaderless_ = {.since = now}; }
 
 void RegionPeer::Report() {
   if (!leads() || view_ == nullptr) return;

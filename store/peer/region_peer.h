@@ -114,6 +114,9 @@ class RegionPeer final : public multiraft::PeerDelegate {
     return view_ == nullptr ? told_conf_ver_ : view_->region.epoch().conf_ver;
   }
   bool leads() const { return role_ == raft::Role::kLeader; }
+  // A split that the log has yet to replay may have made a child before the crash, which has voted
+  // and acknowledged entries. Only the replay restores its state, so this peer must stay till then.
+  bool is_replaying() const { return handle_->applied() < replay_end_; }
   void Publish(Region region);
   void OnAppliedLate(const multiraft::AppliedEffect& effect);
   void OnMembersChanged(const ConfChangeEffect& change);
@@ -140,6 +143,7 @@ class RegionPeer final : public multiraft::PeerDelegate {
   Term term_;
   // Stores of peers that are not yet, or not any more, in the region's metadata.
   std::map<PeerId, StoreId> learnt_stores_;
+  Index replay_end_;
   bool destroying_ = false;
   PeerSnapshots snapshots_;
   // While the peer has no state: the region as described in its leader's messages.
@@ -155,8 +159,10 @@ class RegionPeer final : public multiraft::PeerDelegate {
     TrafficMark traffic;  // The traffic that has been reported so far.
   } report_;
   env::Instant next_inspection_{};
-  env::Instant leader_seen_{};
-  bool asked_in_vain_ = false;  // The known members were asked since leader_seen_.
+  struct {
+    env::Instant since{};
+    bool has_asked = false;  // The known members were asked meanwhile.
+  } leaderless_;
 };
 
 }  // namespace flotilla::store

@@ -37,6 +37,11 @@ UnknownRegionAction DecideUnknown(const net::Envelope& envelope, const MessageCo
   return is_vote ? UnknownRegionAction::kKeepVote : UnknownRegionAction::kDrop;
 }
 
+bool HasLogEntries(const raftlog::LogEngine& log_engine, RegionId region_id) {
+  const absl::StatusOr<raftlog::GroupState> log = log_engine.Load(region_id);
+  return log.ok() && log->last != raft::EntryId{};
+}
+
 // Sent as a refused pre-vote, which carries its sender's commit position. Its term is obsolete, so
 // that it has no other effect.
 net::Envelope MakeCommittedAnswer(const net::Envelope& request, StoreId self,

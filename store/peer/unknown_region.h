@@ -14,6 +14,7 @@
 
 #include "common/env/clock.h"
 #include "common/net/envelope.h"
+#include "common/raftlog/log_engine.h"
 #include "store/region/message_context.h"
 #include "store/region/region_storage.h"
 
@@ -30,9 +31,13 @@ enum class UnknownRegionAction {
 };
 
 // `tombstone` is null unless a peer of the region was removed from this store; `range_taken`:
-// whether the hinted range overlaps a region here.
+// whether the hinted range overlaps a region here, or the region has log entries here.
 UnknownRegionAction DecideUnknown(const net::Envelope& envelope, const MessageContext& context,
                                   const RegionState* tombstone, bool range_taken);
+
+// After a crash, a split's child has its log but no state until its parent has replayed the split.
+// A peer that waits for a snapshot cannot start from that log, and must not discard it.
+bool HasLogEntries(const raftlog::LogEngine& log_engine, RegionId region_id);
 
 // kTellCommitted's answer to a request for a vote, from store `self`.
 net::Envelope MakeCommittedAnswer(const net::Envelope& request, StoreId self,

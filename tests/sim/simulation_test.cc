@@ -93,6 +93,7 @@ constexpr FormerFailure kFormerFailures[] = {
     {7002504, Profile::kStorm, 30, 8, "the liveness check ran while an entry was in flight"},
     {52000131, Profile::kTransactions, 20, 12,
      "the checker of feeds overlooked undetermined raw writes after its last scan"},
+    {920, Profile::kSwarm, 20, 19, "a parent was replaced before it had replayed its split"},
 };
 
 TEST(SimulationTest, SeedsThatFoundSomethingPass) {

@@ -16,7 +16,7 @@ flotilla_library(store_cluster SOURCES fake_pd.cc kv_workload_history.cc region_
 flotilla_test(store_cluster_test SOURCES cluster/store_cluster_test.cc cluster/leadership_test.cc cluster/message_faults_test.cc
     cluster/crash_point_test.cc cluster/partition_test.cc cluster/late_apply_test.cc cluster/removed_peer_test.cc
     cluster/child_snapshot_test.cc cluster/merge_test.cc cluster/merge_crash_test.cc cluster/quorum_loss_test.cc cluster/region_hibernation_test.cc
-    cluster/key_group_test.cc
+    cluster/key_group_test.cc cluster/split_replay_test.cc
   DEPS flotilla::store_cluster LABELS slow asan
   APART cluster/message_faults_test.cc cluster/crash_point_test.cc cluster/late_apply_test.cc cluster/removed_peer_test.cc
     cluster/child_snapshot_test.cc cluster/merge_test.cc cluster/merge_crash_test.cc cluster/quorum_loss_test.cc cluster/region_hibernation_test.cc)

@@ -19,16 +19,18 @@ SimStore::SimStore(const Parts& parts, const StoreClusterOptions& options)
       members_(parts.pd, parts.transport, &metrics_),
       hub_(parts.engine, &index_),
       groups_(parts.codec, parts.pd, parts.process) {
-  manager_ = std::make_unique<RegionManager>(RegionManagerDependencies{.store_id = parts.id,
-                                                                       .engine = parts.engine,
-                                                                       .clock = parts.process,
-                                                                       .transport = parts.transport,
-                                                                       .pd = parts.pd,
-                                                                       .index = &index_,
-                                                                       .snapshots = &hub_,
-                                                                       .room = &room_,
-                                                                       .members = &members_},
-                                             options.peer);
+  manager_ =
+      std::make_unique<RegionManager>(RegionManagerDependencies{.store_id = parts.id,
+                                                                .engine = parts.engine,
+                                                                .log_engine = parts.log_engine,
+                                                                .clock = parts.process,
+                                                                .transport = parts.transport,
+                                                                .pd = parts.pd,
+                                                                .index = &index_,
+                                                                .snapshots = &hub_,
+                                                                .room = &room_,
+                                                                .members = &members_},
+                                      options.peer);
   multiraft::HostConfig config = options.host;
   config.store_id = parts.id;
   multiraft::HostDependencies dependencies;
