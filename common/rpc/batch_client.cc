@@ -27,6 +27,12 @@ constexpr env::Duration kSweepInterval = std::chrono::milliseconds(20);
 constexpr env::Duration kReconnectWait = std::chrono::milliseconds(250);
 // No request has it: generations begin at 1.
 constexpr uint64_t kProbeId = 0;
+// This many requests are worth a message of their own: the store can then work while the client
+// does.
+constexpr size_t kEnoughRequests = 64;
+// A store answers all gets of a message together. If they were all that is in flight, the client
+// and the store would take turns. Writes gain from larger messages, because they share log entries.
+constexpr size_t kMaxGets = 2 * kEnoughRequests;
 
 }  // namespace
 
@@ -170,6 +176,12 @@ class BatchClient::Delegate final : public StreamDelegate,
     return !queue_.empty();
   }
   bool FillNext(Message* message) override;
+  // Answers on other streams cause requests on this one. If each answer led to a message for
+  // every store, the messages would get smaller with each round.
+  bool ExpectsMore() override {
+    MutexLock lock(mutex_);
+    return !queue_.empty() && queue_.size() < kEnoughRequests && pending_.size() > 1;
+  }
   void OnIncoming(Message* message) override;
   void OnDown(const absl::Status& status, bool was_up) override;
 
@@ -258,6 +270,7 @@ void BatchClient::Delegate::Connect(ConnectDone done) {
 bool BatchClient::Delegate::FillNext(Message* message) {
   auto* batch = static_cast<tikvpb::BatchCommandsRequest*>(message);
   size_t bytes = 0;
+  size_t gets = 0;
   const env::Instant now = loop_->clock().Now();
   MutexLock lock(mutex_);
   if (probe_ == Probe::kNeeded) {
@@ -267,11 +280,12 @@ bool BatchClient::Delegate::FillNext(Message* message) {
   }
   while (probe_ == Probe::kNotNeeded && !queue_.empty() &&
          static_cast<size_t>(batch->requests_size()) < options_.max_batch_requests &&
-         bytes < options_.max_batch_bytes) {
+         bytes < options_.max_batch_bytes && gets < kMaxGets) {
     Queued& next = queue_.front();
     queued_bytes_ -= next.bytes;
     if (pending_.MarkSent(next.id, now)) {
       bytes += next.bytes;
+      if (next.request.has_rawget() || next.request.has_get()) ++gets;
       *batch->add_requests() = std::move(next.request);
       batch->add_request_ids(next.id);
     }

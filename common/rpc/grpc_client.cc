@@ -124,6 +124,7 @@ class ClientStream final : public StreamControl,
     bool started_returned = false;
     bool reading = false;
     bool writing = false;
+    bool awaits_turn = false;
     bool write_failed = false;
     bool half_closed = false;
     bool broken = false;
@@ -177,7 +178,15 @@ class ClientStream final : public StreamControl,
     const std::shared_ptr<ClientStream> self = std::move(self_);
   }
 
-  void Pump() {
+  void WriteLater() {
+    if (std::exchange(progress_.awaits_turn, true)) return;
+    loop_->RunInTurn({}, /*requests=*/1, [self = shared_from_this()] {
+      self->progress_.awaits_turn = false;
+      self->Pump(/*is_turn=*/true);
+    });
+  }
+
+  void Pump(bool is_turn = false) {
     if (!progress_.started_returned || progress_.finishing) return;
     if (progress_.broken) {
       // A read that is still under way ends soon: the stream is.
@@ -186,7 +195,10 @@ class ClientStream final : public StreamControl,
       stream_->Finish(&grpc_status_, finished_.HandOver());
       return;
     }
-    if (!progress_.writing && !progress_.write_failed && handler_->FillNext(outgoing_.get())) {
+    const bool may_write = !progress_.writing && !progress_.write_failed;
+    if (may_write && !is_turn && handler_->ExpectsMore()) {
+      WriteLater();
+    } else if (may_write && handler_->FillNext(outgoing_.get())) {
       progress_.writing = true;
       grpc::WriteOptions options;
       if (handler_->HasNext()) options.set_buffer_hint();

@@ -29,6 +29,7 @@ class ReconnectingStream::Attempt final : public ClientStreamHandler {
   }
   bool FillNext(Message* message) override { return !stopped() && delegate_->FillNext(message); }
   bool HasNext() override { return delegate_->HasNext(); }
+  bool ExpectsMore() override { return delegate_->ExpectsMore(); }
   void OnOpened() override { owner_->OnOpened(); }
   void OnClosed(const absl::Status& status) override { owner_->OnClosed(status); }
 

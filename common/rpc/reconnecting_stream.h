@@ -36,6 +36,7 @@ class StreamDelegate {
   virtual void OnIncoming(Message* message) = 0;
   virtual bool FillNext(Message* message) = 0;
   virtual bool HasNext() { return false; }
+  virtual bool ExpectsMore() { return false; }
   // Asked whenever the stream is down and may connect now. False: do not until the next Wake,
   // because there is nothing to send.
   virtual bool WantsStream() { return true; }

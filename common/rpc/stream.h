@@ -88,6 +88,9 @@ class StreamHandler {
   virtual bool HasFullMessage() { return false; }
   // On a client. True: FillNext is certain to give another message, which may share a packet.
   virtual bool HasNext() { return false; }
+  // On a client. True: the next message waits until the loop has handled what has arrived on all
+  // its connections, because that is likely to add to it.
+  virtual bool ExpectsMore() { return false; }
   // False: read nothing more until the next Wake, because too much is under way already.
   virtual bool ReadyToRead() { return true; }
   // True: answers are still to come; a stream whose client has stopped sending, or one of requests

@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <functional>
 #include <string>
 #include <thread>
 #include <vector>
@@ -14,8 +15,8 @@
 #include "absl/strings/match.h"
 #include "common/env/wake_gate.h"
 #include "common/errors/region_error.h"
-#include "common/rpc/stream_queue.h"
 #include "common/tcp/listen_socket.h"
+#include "tests/common/rpc/echo_stream.h"
 #include "tests/common/rpc/loopback.h"
 #include "tests/support/await.h"
 
@@ -30,70 +31,6 @@ Request Get(const std::string& key) {
   request.mutable_rawget()->set_key(key);
   return request;
 }
-
-// Answers each get with its key, backwards within a batch; keeps those for "hold"; knows no puts;
-// reads nothing after "last".
-class EchoStream final
-    : public TypedStreamHandler<tikvpb::BatchCommandsRequest, tikvpb::BatchCommandsResponse> {
- public:
-  struct Counts {
-    size_t batches = 0;
-    size_t requests = 0;
-    size_t held = 0;
-    size_t closed = 0;
-    size_t to_cancel = 0;  // So many streams are cancelled at their first message.
-  };
-
-  EchoStream(std::shared_ptr<StreamControl> control, Box<Counts> counts)
-      : control_(std::move(control)), counts_(std::move(counts)), queue_(1 << 20, 1 << 30) {}
-
-  void OnMessage(tikvpb::BatchCommandsRequest* batch) override {
-    if (counts_.Get().to_cancel > 0) {
-      counts_.Update([](Counts& counts) { --counts.to_cancel; });
-      return control_->Close(absl::CancelledError());
-    }
-    size_t held = 0;
-    for (int i = batch->requests_size() - 1; i >= 0; --i) {
-      std::pair<uint64_t, Response> answer(batch->request_ids(i), Response());
-      if (batch->requests(i).has_rawget()) {
-        const std::string& key = batch->requests(i).rawget().key();
-        if (key == "hold") {
-          ++held;
-          continue;
-        }
-        if (key == "last") reads_on_ = false;
-        answer.second.mutable_rawget()->set_value(key);
-      }
-      ASSERT_TRUE(queue_.TryPush(std::move(answer), 1));
-    }
-    counts_.Update([&](Counts& counts) {
-      ++counts.batches;
-      counts.requests += batch->requests_size();
-      counts.held += held;
-    });
-  }
-
-  bool Fill(tikvpb::BatchCommandsResponse* batch) override {
-    return queue_.TakeUpTo(1024, 1 << 20, [&](std::pair<uint64_t, Response> answer) {
-      batch->add_request_ids(answer.first);
-      *batch->add_responses() = std::move(answer.second);
-    }) > 0;
-  }
-
-  bool ReadyToRead() override { return reads_on_; }
-  bool HasOutstanding() override { return counts_.Get().held > 0; }
-  void OnClosed(const absl::Status& /*status*/) override {
-    counts_.Update([](Counts& counts) { ++counts.closed; });
-  }
-
-  std::shared_ptr<StreamControl> control() { return control_; }
-
- private:
-  const std::shared_ptr<StreamControl> control_;
-  Box<Counts> counts_;
-  StreamQueue<std::pair<uint64_t, Response>> queue_;
-  bool reads_on_ = true;  // Loop thread only.
-};
 
 class BatchClientTest : public ::testing::Test {
  protected:
@@ -186,6 +123,69 @@ TEST_F(BatchClientTest, RequestsOfOneHoldTravelInOneMessage) {
   ASSERT_TRUE(Await(last).ok());
   ASSERT_TRUE(counts_.WaitUntil([](const auto& counts) { return counts.requests == 3; }));
   EXPECT_EQ(counts_.Get().batches, 2u);
+}
+
+TEST_F(BatchClientTest, ManyGetsTravelInSeveralMessagesAndAsManyPutsInOne) {
+  StartServer();
+  Connect();
+  const auto messages_for = [this](const Request& request) {
+    constexpr size_t kRequests = 256;
+    counts_.Set({});
+    client_.loop().Post([this, request] {
+      for (size_t i = 0; i < kRequests; ++i) Send(request);
+    });
+    EXPECT_TRUE(counts_.WaitUntil([](const auto& all) { return all.requests == kRequests; }));
+    EXPECT_TRUE(flotilla::Await(kTestDeadline, [this] { return batch_->pending() == 0; }));
+    return counts_.Get().batches;
+  };
+  Request put;
+  put.mutable_rawput()->set_key("a");
+  EXPECT_EQ(messages_for(Get("a")), 2u);
+  EXPECT_EQ(messages_for(put), 1u);
+}
+
+// The loop goes on when the result is set to false.
+Box<bool> Block(EventLoop& loop) {
+  Box<bool> is_blocked;
+  loop.Post([is_blocked] {
+    is_blocked.Set(true);
+    EXPECT_TRUE(is_blocked.WaitUntil(std::logical_not()));
+  });
+  EXPECT_TRUE(is_blocked.WaitUntil(std::identity()));
+  return is_blocked;
+}
+
+TEST_F(BatchClientTest, RequestsCausedByAnswersOnSeveralConnectionsTravelInOneMessage) {
+  constexpr size_t kOthers = 3;
+  StartServer();
+  Connect();
+  Send(Get("hold"));
+  ASSERT_TRUE(counts_.WaitUntil([](const auto& all) { return all.held == 1; }));
+  const auto travel_together = [this] {
+    counts_.Set({});
+    std::vector<std::unique_ptr<BatchClient>> others;
+    std::vector<std::shared_ptr<EchoStream>> streams;
+    for (size_t i = 1; i <= kOthers; ++i) {
+      others.push_back(std::make_unique<BatchClient>(&client_.loop(),
+                                                     client_.pool().NewChannel(server_->address()),
+                                                     BatchClientOptions(), env::Random(i)));
+      others.back()->Send(Get("hold"), kTestDeadline, [this](auto) { Send(Get("next")); });
+      EXPECT_TRUE(counts_.WaitUntil([i](const auto& all) { return all.held == i; }));
+      streams.push_back(stream_.Get());
+    }
+    const Box<bool> is_client_blocked = Block(client_.loop());
+    for (const auto& stream : streams) server_->loop().Post([stream] { stream->AnswerHeld(); });
+    EXPECT_TRUE(counts_.WaitUntil([](const auto& all) { return all.written >= kOthers; }));
+    // In one process, the server's thread would read the client's sockets too.
+    const Box<bool> is_server_blocked = Block(server_->loop());
+    is_client_blocked.Set(false);
+    EXPECT_TRUE(flotilla::Await(kTestDeadline, [this] { return batch_->pending() > kOthers; }));
+    is_server_blocked.Set(false);
+    EXPECT_TRUE(flotilla::Await(kTestDeadline, [this] { return batch_->pending() == 1; }));
+    return counts_.Get().batches == kOthers + 1;
+  };
+  // Now and then the client's polls find only events of the server's sockets.
+  EXPECT_TRUE(flotilla::Await(kTestDeadline, travel_together));
 }
 
 TEST_F(BatchClientTest, CallbacksRunWhileTheGateOfResponsesIsHeld) {
