@@ -41,6 +41,7 @@ CASES = {
     "one-writer": ["write", "--concurrency", "1"],
     "transfers": ["bank", "--concurrency", "64", TXN],
     "puts": ["write", "--concurrency", "256"],
+    "unary-puts": ["write", "--concurrency", "256", "--transport", "unary"],
     "txn-puts": ["write", "--concurrency", "256", TXN],
 }
 

@@ -67,6 +67,7 @@ CASES = {
     "transfers-4": ("transfers, 4 regions", Case("bank", keys=100_000, clients=64, regions=4)),
     "transfers-1000": ("transfers, 1,000 regions", Case("bank", keys=100_000, clients=64, regions=1000)),
     "reads": ("reads", Case("read")),
+    "reads-1000": ("reads, 1,000 regions", Case("read", regions=1000)),
     "unary-writes": ("unary writes", Case(transport="unary")),
     "unary-reads": ("unary reads", Case("read", transport="unary")),
     "one-writer": ("one writer", Case(clients=1, warm_up=1, seconds=5)),
