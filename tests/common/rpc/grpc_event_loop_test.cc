@@ -1,6 +1,6 @@
 #include "common/rpc/grpc_event_loop.h"
 
-#include <grpcpp/alarm.h>
+#include <grpc/grpc.h>
 #include <grpcpp/completion_queue.h>
 #include <gtest/gtest.h>
 
@@ -83,24 +83,41 @@ TEST_F(GrpcEventLoopTest, WhatWaitsForAPauseRunsWhenTheLoopStops) {
 }
 
 // It keeps an event in the loop's queue, as a flood of messages does. Loop thread only.
-class Flood final : public Completion {
+// An empty batch of a call is in the queue at once, while a current gRPC delivers an alarm later,
+// from another thread.
+class Flood final : public Completion, public grpc::internal::CompletionQueueTag {
  public:
-  explicit Flood(GrpcEventLoop* loop) : loop_(loop) {}
+  explicit Flood(GrpcEventLoop* loop)
+      : loop_(loop),
+        channel_(grpc_lame_client_channel_create("flood", GRPC_STATUS_UNAVAILABLE, "unused")),
+        call_(grpc_channel_create_call(channel_, nullptr, GRPC_PROPAGATE_DEFAULTS,
+                                       loop->queue()->cq(), grpc_slice_from_static_string("/flood"),
+                                       nullptr, gpr_inf_future(GPR_CLOCK_MONOTONIC), nullptr)) {}
+  ~Flood() override {
+    grpc_call_unref(call_);
+    grpc_channel_destroy(channel_);
+  }
 
   void Start(int64_t events) {
     left = events;
-    alarm_.Set(loop_->queue(), gpr_inf_past(GPR_CLOCK_MONOTONIC), HandOver());
+    CompletionQueueTag* tag = this;
+    EXPECT_EQ(grpc_call_start_batch(call_, nullptr, 0, tag, nullptr), GRPC_CALL_OK);
   }
 
   int64_t left = 0;
 
  private:
+  bool FinalizeResult(void** tag, bool* /*ok*/) override {
+    *tag = HandOver();
+    return true;
+  }
   void OnCompletion(bool /*ok*/) override {
     if (--left > 0 && !loop_->stopping()) Start(left);
   }
 
   GrpcEventLoop* const loop_;
-  grpc::Alarm alarm_;
+  grpc_channel* const channel_;
+  grpc_call* const call_;
 };
 
 // Returns how many of the events were still to come when a timer ran that listens.
