@@ -12,6 +12,7 @@
 #include "common/base/log.h"
 #include "common/base/status_macros.h"
 #include "common/rpc/handshakes.h"
+#include "common/rpc/library_shutdown.h"
 #include "common/tls/openssl.h"
 #include "flotilla/client/internal/wait.h"
 
@@ -37,7 +38,10 @@ struct HostProcess {
 // It is never destroyed, because destructors of globals may still use clients.
 HostProcess& Host() {
   static auto* const host = [] {
-    pthread_atfork(nullptr, nullptr, [] {
+    const auto before_fork = [] {
+      if (Host().connections == 0) rpc::AwaitLibraryShutdown(std::chrono::seconds(1));
+    };
+    pthread_atfork(before_fork, nullptr, [] {
       if (Host().connections > 0) Host().is_forked = true;
     });
     return new HostProcess;
@@ -133,6 +137,7 @@ void CallGuard::Close() {
   // Until then its callbacks may still release transactions.
   connection_->Stop();
   state_ = State::kDestroyed;
+  rpc::ExpectLibraryShutdown();
   connection_.reset();
   --Host().connections;
 }
