@@ -280,10 +280,14 @@ void GrpcEventLoop::Run() {
     if (next == grpc::CompletionQueue::GOT_EVENT) {
       Completion::Complete(tag, ok);
       empty_polls = 0;
-    } else if (pause_.turns.empty() || ++empty_polls >= kPollsBeforeTurn) {
+    } else if (++empty_polls >= kPollsBeforeTurn) {
       events_first = empty_polls = 0;
       Pause(lent);
+      // A wait after each socket would delay every request by the number of connections.
       if (std::exchange(pause_.gathers, false)) poll(nullptr, 0, kGatherTime.count());
+    } else if (pause_.turns.empty()) {
+      events_first = 0;
+      Pause(lent);
     }
     if (!timers_.listeners.empty()) MaybeRunListeners(next == grpc::CompletionQueue::TIMEOUT);
   }

@@ -91,9 +91,9 @@ class GrpcEventLoop final : public EventLoop {
   void RunInTurn(env::Flow flow, size_t requests, Task task) {
     pause_.turns.Push(flow, requests, std::move(task));
   }
-  // Requests are being refused: what comes next is left to gather for kGatherTime. Each look at the
-  // network costs about as much as a refusal does, and the more it finds the less it costs. Loop
-  // thread only.
+  // Requests are being refused: once all connections are read, what comes next is left to gather
+  // for kGatherTime. Each look at the network costs about as much as a refusal does, and the more
+  // it finds the less it costs. Loop thread only.
   void Gather() { pause_.gathers = true; }
   // False when the loop is stopping: the operation must not begin.
   [[nodiscard]] bool Register(Operation* operation);

@@ -3,13 +3,20 @@
 #include <grpc/grpc.h>
 #include <grpcpp/completion_queue.h>
 #include <gtest/gtest.h>
+#include <sys/resource.h>
 
+#include <deque>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "common/rpc/completion.h"
 #include "tests/common/rpc/loopback.h"
+#include "tests/common/rpc/raw_connection.h"
+#include "tikv/tikvpb.pb.h"
 
 namespace flotilla::rpc {
 namespace {
@@ -146,6 +153,60 @@ TEST_F(GrpcEventLoopTest, ATimerThatListensRunsWhenTheLoopStops) {
   loop_.RunAfterListening(std::chrono::hours(1), [ran] { ran.Set(true); });
   loop_.Stop();
   EXPECT_TRUE(ran.Get());
+}
+
+// Lets requests gather after each message, and notes how often its thread has slept until then.
+class Refuser final
+    : public TypedStreamHandler<tikvpb::BatchCommandsRequest, tikvpb::BatchCommandsResponse> {
+ public:
+  Refuser(std::shared_ptr<StreamControl> control, Box<std::vector<int64_t>> sleeps)
+      : control_(std::move(control)), sleeps_(std::move(sleeps)) {}
+  void OnClosed(const absl::Status& /*status*/) override {}
+
+ protected:
+  void OnMessage(tikvpb::BatchCommandsRequest* /*batch*/) override {
+    control_->Gather();
+    rusage usage = {};
+    ASSERT_EQ(getrusage(RUSAGE_THREAD, &usage), 0);
+    sleeps_.Update([&](std::vector<int64_t>& all) { all.push_back(usage.ru_nvcsw); });
+  }
+  bool Fill(tikvpb::BatchCommandsResponse* /*batch*/) override { return false; }
+
+ private:
+  const std::shared_ptr<StreamControl> control_;
+  const Box<std::vector<int64_t>> sleeps_;
+};
+
+TEST_F(GrpcEventLoopTest, RequestsGatherOnlyAfterAllConnectionsWereRead) {
+  // Any loop of the process would read the server's sockets.
+  loop_.Stop();
+  constexpr int kConnections = 64;
+  const Box<std::vector<int64_t>> sleeps;
+  const Box<int> streams;
+  TestServer server;
+  server.server().AddStream({"tikvpb.Tikv/BatchCommands", auth::kClients}, [&](auto control) {
+    streams.Update([](int& count) { ++count; });
+    return std::make_shared<Refuser>(std::move(control), sleeps);
+  });
+  server.Start();
+  std::deque<RawConnection> clients;
+  for (int i = 0; i < kConnections; ++i) {
+    RawConnection& client = clients.emplace_back(server.port());
+    ASSERT_TRUE(client.SayHello() && client.OpenStream("tikvpb.Tikv/BatchCommands"));
+  }
+  ASSERT_TRUE(streams.WaitUntil([](int count) { return count == kConnections; }));
+
+  // The loop sends the messages itself, so all have arrived before it reads one. The second
+  // message of a connection makes gRPC's next poll return empty.
+  server.loop().Post([&] {
+    for (RawConnection& client : clients)
+      EXPECT_TRUE(client.SendMessage("") && client.SendMessage(""));
+  });
+  EXPECT_TRUE(
+      sleeps.WaitUntil([](const auto& all) { return all.size() == size_t{2} * kConnections; }));
+  server.Stop(std::chrono::seconds(0));
+  ASSERT_FALSE(sleeps.Get().empty());
+  EXPECT_LT(sleeps.Get().back() - sleeps.Get().front(), kConnections / 2);
 }
 
 // A stop does not wait for requests that are left to gather.

@@ -1,5 +1,5 @@
-// A TCP connection that speaks just enough HTTP/2 (RFC 9113) to begin and to ping, sends any other
-// frame that it is told to, and nothing else.
+// A TCP connection that speaks just enough HTTP/2 (RFC 9113) to begin, to ping and to send on one
+// stream. It sends any other frame that it is told to, and nothing else.
 #ifndef FLOTILLA_TESTS_COMMON_RPC_RAW_CONNECTION_H_
 #define FLOTILLA_TESTS_COMMON_RPC_RAW_CONNECTION_H_
 
@@ -15,6 +15,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 
 #include "tests/common/rpc/loopback.h"
 
@@ -22,8 +23,8 @@ namespace flotilla::rpc {
 
 class RawConnection {
  public:
-  static constexpr uint8_t kHeaders = 1, kResetStream = 3, kSettings = 4, kPing = 6, kGoAway = 7,
-                           kContinuation = 9;
+  static constexpr uint8_t kData = 0, kHeaders = 1, kResetStream = 3, kSettings = 4, kPing = 6,
+                           kGoAway = 7, kWindowUpdate = 8, kContinuation = 9;
   static constexpr uint8_t kAck = 1, kEndHeaders = 4;
   struct Frame {
     uint8_t type;
@@ -68,6 +69,18 @@ class RawConnection {
   [[nodiscard]] bool SayHello() {
     return Send("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n") && SendFrame(kSettings, "") &&
            Receive().has_value();
+  }
+  // Calls `method`, "package.Service/Method", on the first stream.
+  [[nodiscard]] bool OpenStream(const std::string& method) {
+    return SendFrame(kHeaders,
+                     Header(":method", "POST") + Header(":scheme", "http") +
+                         Header(":path", "/" + method) + Header(":authority", "test") +
+                         Header("te", "trailers") + Header("content-type", "application/grpc"),
+                     kEndHeaders, 1);
+  }
+  // Sends a message of less than 256 bytes on that stream.
+  [[nodiscard]] bool SendMessage(const std::string& bytes) {
+    return SendFrame(kData, std::string(4, '\0') + static_cast<char>(bytes.size()) + bytes, 0, 1);
   }
   // False when the server has closed the connection, or does not read what is sent.
   bool SendFrame(uint8_t type, const std::string& payload, uint8_t flags = 0, uint32_t stream = 0) {
@@ -144,6 +157,14 @@ class RawConnection {
   }
 
  private:
+  // A literal of RFC 7541, 6.2.2.
+  static std::string Header(std::string_view name, std::string_view value) {
+    std::string field(1, '\0');
+    for (const std::string_view part : {name, value})
+      field.append(1, static_cast<char>(part.size())).append(part);
+    return field;
+  }
+
   bool ReadAll(std::string* bytes) {
     return bytes->empty() || recv(socket_, bytes->data(), bytes->size(), MSG_WAITALL) ==
                                  static_cast<ssize_t>(bytes->size());

@@ -3,7 +3,6 @@
 #include <memory>
 #include <optional>
 #include <string>
-#include <string_view>
 #include <utility>
 
 #include "flotilla/raft.pb.h"
@@ -15,8 +14,6 @@ namespace {
 
 class WindowCreditTest : public ::testing::Test {
  protected:
-  static constexpr uint8_t kData = 0, kWindowUpdate = 8;
-
   class Sink final : public TypedStreamHandler<raft::v1::CheckedBatch, raft::v1::ExchangeResponse> {
    public:
     explicit Sink(Box<int> received) : received_(std::move(received)) {}
@@ -32,14 +29,6 @@ class WindowCreditTest : public ::testing::Test {
     const Box<int> received_;
   };
 
-  // A literal of RFC 7541, 6.2.2.
-  static std::string Header(std::string_view name, std::string_view value) {
-    std::string field(1, '\0');
-    for (const std::string_view part : {name, value})
-      field.append(1, static_cast<char>(part.size())).append(part);
-    return field;
-  }
-
   // Sends small messages, each when the server waits for it, and counts the updates of windows.
   static int UpdatesFor(int messages) {
     ServerOptions options;
@@ -51,18 +40,11 @@ class WindowCreditTest : public ::testing::Test {
     server.Start();
     RawConnection client(server.port());
     EXPECT_TRUE(client.SayHello());
-    client.SendFrame(RawConnection::kHeaders,
-                     Header(":method", "POST") + Header(":scheme", "http") +
-                         Header(":path", "/flotilla.raft.v1.RaftTransport/Exchange") +
-                         Header(":authority", "test") + Header("te", "trailers") +
-                         Header("content-type", "application/grpc"),
-                     RawConnection::kEndHeaders, 1);
+    EXPECT_TRUE(client.OpenStream("flotilla.raft.v1.RaftTransport/Exchange"));
     raft::v1::CheckedBatch batch;
     batch.set_batch(std::string(100, 'b'));
-    const std::string bytes = batch.SerializeAsString();
-    const std::string message = std::string(4, '\0') + static_cast<char>(bytes.size()) + bytes;
     for (int sent = 1; sent <= messages; ++sent) {
-      client.SendFrame(kData, message, 0, 1);
+      EXPECT_TRUE(client.SendMessage(batch.SerializeAsString()));
       const auto is_there = [sent](int count) { return count == sent; };
       if (!received.WaitUntil(is_there)) return messages;
       server.loop().Post([settled, sent] { settled.Set(sent); });
@@ -72,7 +54,7 @@ class WindowCreditTest : public ::testing::Test {
     int updates = 0;
     for (auto frame = client.Receive(); frame && frame->type != RawConnection::kPing;
          frame = client.Receive()) {
-      updates += frame->type == kWindowUpdate ? 1 : 0;
+      updates += frame->type == RawConnection::kWindowUpdate ? 1 : 0;
     }
     return updates;
   }
