@@ -76,7 +76,7 @@ uint64_t HealthMonitor::MillisOf(uint64_t ticks) const {
 
 std::vector<net::Envelope> HealthMonitor::Tick(const Readings& readings, env::Instant now) {
   MutexLock lock(mutex_);
-  ++tick_;
+  if (++tick_ == 1) started_at_ = now;
   const bool is_late = now - std::exchange(ticked_at_, now) > config_->tick_interval + kLateTick;
   last_backlog_ = is_late ? now : std::max(last_backlog_, readings.last_backlog);
   symptoms_.set_is_busy(now < last_backlog_ + kBacklogMemory);
@@ -189,6 +189,7 @@ std::shared_ptr<const Handicap> HealthMonitor::FindHandicap() const {
 std::vector<net::Envelope> HealthMonitor::MakeProbes(int64_t now_us) const {
   liveness::v1::Probe probe;
   probe.set_sent_us(now_us);
+  probe.set_started_us(WholeMicros(started_at_.time_since_epoch()));
   *probe.mutable_symptoms() = symptoms_;
   std::vector<net::Envelope> probes;
   for (const bool is_beside_entries : {false, true}) {
@@ -218,14 +219,15 @@ void HealthMonitor::OnProbe(const net::Envelope& envelope, env::Instant now) {
   if (!probe.is_only_answer()) partner.asks_until = tick_ + kPartnerTicks;
   partner.alive_until = tick_ + config_->election_timeout_ticks;
   partner.symptoms = probe.symptoms();
-  Lane& lane = partner.lanes[probe.is_beside_entries()];
-  lane.sent_us = probe.sent_us();
-  lane.arrived_us = now_us;
   // The partner has restarted. Its old delays would make this host look unfit to succeed a leader.
-  if (probe.echo_us() == 0 && std::exchange(lane.echo_us, 0) != 0) {
+  if (std::exchange(partner.started_us, probe.started_us()) != probe.started_us()) {
+    partner.lanes = {};
     partner.round_trips_us.clear();
     partner.delay_ms = 0;
   }
+  Lane& lane = partner.lanes[probe.is_beside_entries()];
+  lane.sent_us = probe.sent_us();
+  lane.arrived_us = now_us;
   // An echo from the future belongs to the clock that this machine had before a reboot.
   if (probe.echo_us() <= lane.echo_us || probe.echo_us() > now_us) return;
   const bool is_first = std::exchange(lane.echo_us, probe.echo_us()) == 0;

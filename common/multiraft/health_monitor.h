@@ -102,6 +102,7 @@ class HealthMonitor {
     // The latest round trips may have waited for a thread, and not for the network.
     void ExcuseRoundTrips();
 
+    int64_t started_us = 0;
     std::array<Lane, 2> lanes;
     // These are ticks.
     uint64_t shares_until = 0;
@@ -126,6 +127,7 @@ class HealthMonitor {
   mutable Mutex mutex_;
   uint64_t tick_ ABSL_GUARDED_BY(mutex_) = 0;
   uint64_t congested_for_ ABSL_GUARDED_BY(mutex_) = 0;
+  env::Instant started_at_ ABSL_GUARDED_BY(mutex_);
   env::Instant ticked_at_ ABSL_GUARDED_BY(mutex_);
   env::Instant last_backlog_ ABSL_GUARDED_BY(mutex_) = env::Instant::min();
   Stall log_ ABSL_GUARDED_BY(mutex_);

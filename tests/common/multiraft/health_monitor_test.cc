@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <map>
+#include <memory>
 
 namespace flotilla::multiraft {
 namespace {
@@ -144,8 +145,12 @@ TEST_F(HealthMonitorTest, TheDelayOfALinkEndsWhenThePartnerRestarts) {
   delay_ += std::chrono::milliseconds(200);
   Ticks(40);
   ASSERT_EQ(one_.monitor.Report().symptoms().delay_ms(), 400u);
-  one_.monitor.OnProbe(net::MakeProbe(StoreId(2), StoreId(1), Bytes(), false), now_);
-  Ticks(1);
+  delay_ -= std::chrono::milliseconds(200);
+  on_the_way_.clear();
+  std::destroy_at(&two_.monitor);
+  std::construct_at(&two_.monitor, &two_.config);
+  // The new process speaks only after it has heard a probe, so even its first one has an echo.
+  Ticks(20);
   EXPECT_EQ(one_.monitor.Report().symptoms().delay_ms(), 0u);
 }
 
