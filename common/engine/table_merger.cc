@@ -20,11 +20,19 @@ constexpr size_t kMaxMergedTables = 64;
 constexpr uint64_t kMaxSpannedTargets = 8;
 // Listing the tables holds up writes, so it waits until their number has grown by one in so many.
 constexpr uint64_t kTablesPerNewTable = 64;
+// So many more tables than at the last look are the sign of a load.
+constexpr uint64_t kNewTablesOfALoad = 8;
+// The tables of a load may take one in so many of the open files before they are merged.
+constexpr uint64_t kOpenFilesPerWaitingTable = 4;
 
 }  // namespace
 
 TableMerger::TableMerger(rocksdb::DB* db, rocksdb::ColumnFamilyHandle* family)
-    : db_(db), family_(family), target_bytes_(db->GetOptions(family).target_file_size_base) {}
+    : db_(db),
+      family_(family),
+      target_bytes_(db->GetOptions(family).target_file_size_base),
+      max_waiting_(static_cast<uint64_t>(db->GetDBOptions().max_open_files) /
+                   kOpenFilesPerWaitingTable) {}
 
 uint64_t TableMerger::CountTables() const {
   uint64_t sum = 0;
@@ -43,6 +51,9 @@ void TableMerger::MaybePlan(env::Instant now) {
   if (!planned_.empty() || now < next_plan_) return;
   next_plan_ = now + kMinAge;
   const uint64_t count = CountTables();
+  const bool is_loading = count >= last_count_ + kNewTablesOfALoad;
+  last_count_ = count;
+  if (!is_loading) count_before_load_ = count;
   settled_count_ = std::min(settled_count_, count);
   if (count <= settled_count_ + settled_count_ / kTablesPerNewTable) return;
 
@@ -55,6 +66,8 @@ void TableMerger::MaybePlan(env::Instant now) {
   }
   settled_count_ = planned_.empty() ? count : 0;
   std::erase_if(planned_, [&](const Merge& merge) { return merge.newest_number > old_enough; });
+  // Merging costs as much CPU as loading, and somebody is waiting for the load.
+  if (is_loading && count < count_before_load_ + max_waiting_) planned_.clear();
 }
 
 void TableMerger::PlanLevel(const rocksdb::LevelMetaData& level) {

@@ -55,12 +55,16 @@ class TableMerger {
   rocksdb::DB* const db_;
   rocksdb::ColumnFamilyHandle* const family_;
   const uint64_t target_bytes_;
+  // The most tables that a load adds before merges stop waiting for its end.
+  const uint64_t max_waiting_;
   std::deque<Merge> planned_;
   env::Instant next_plan_{};
   // The highest number of a table at the last plan.
   uint64_t newest_number_ = 0;
   // The fewest tables since a plan found nothing to merge; 0 if the last one found something.
   uint64_t settled_count_ = 0;
+  uint64_t last_count_ = 0;
+  uint64_t count_before_load_ = 0;
 };
 
 }  // namespace flotilla::engine

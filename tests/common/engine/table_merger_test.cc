@@ -36,6 +36,7 @@ class TableMergerTest : public ::testing::Test {
     options.compression = options.bottommost_compression = compression;
     options.table_file_bytes = 256 * kKiB;
     options.min_blob_bytes = 0;
+    options.max_open_files = 200;
     engine_ = RocksKvEngine::Open(dir_, options).value();
     reclaimer_.emplace(engine_.get(), &clock_, kMiB, [this] { return room_; });
   }
@@ -93,6 +94,21 @@ TEST_F(TableMergerTest, TheGapThatALoadIsFillingStaysOpen) {
     EXPECT_EQ(TablesAfter(1), rows_.size());
   }
   EXPECT_EQ(TablesAfter(1), 1U);
+}
+
+TEST_F(TableMergerTest, MergesWaitForTheEndOfALoad) {
+  for (int first = 0; first < 40; first += 10) {
+    Ingest(first, first + 10);
+    EXPECT_EQ(TablesAfter(1), rows_.size());
+  }
+  EXPECT_EQ(TablesAfter(1), 2U);
+}
+
+TEST_F(TableMergerTest, AnEndlessLoadLeavesMostOpenFilesToOtherTables) {
+  for (int first = 0; first < 200; first += 10) {
+    Ingest(first, first + 10, 100);
+    EXPECT_LT(TablesAfter(1), 100U);
+  }
 }
 
 TEST_F(TableMergerTest, LargeTablesAreNotRewrittenForTinyNeighbours) {
