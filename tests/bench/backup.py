@@ -17,7 +17,7 @@ import tempfile
 
 sys.dont_write_bytecode = True
 from processes import Flotilla, run_client, wait_until_quiet  # noqa: E402
-from queries import HERE, Cost, load, measure, p99_of_gets  # noqa: E402
+from queries import HERE, Cost, load, measure, p99_of_gets, wait_for_merges  # noqa: E402
 
 CASES = {"backup create": "backup create {work}/{name} --keyspace DEFAULT",
          "restore": "restore {work}/{name} --keyspace DEFAULT --as restored_{name}",
@@ -32,7 +32,10 @@ def run_round(cluster: Flotilla, options: argparse.Namespace, name: str, cases: 
     for case in cases:
         line = CASES[case].format(work=options.work, name=name, kind="--transactional" * options.transactional)
         costs[case] = measure(cluster, cluster.command(), line)
-        wait_until_quiet(cluster.pids())
+        if case in ("restore", "kv load"):
+            options.merge_seconds = wait_for_merges(cluster)
+        else:
+            wait_until_quiet(cluster.pids())
     return costs
 
 
@@ -90,7 +93,8 @@ def main() -> None:
             increment = measure_increment(cluster, cli, options)
             load(cluster, cli, options.values, 10 * options.values)
             report([run_round(cluster, options, "large", ["backup create", "restore"])], 10 * options.values)
-            print(f"\nAn increment after 1 % of the values changed: {100 * increment:.1f} % of the full backup")
+            print(f"\nThe merges after that restore: {1e5 * options.merge_seconds / options.values:.2f} µs of CPU for a value")
+            print(f"An increment after 1 % of the values changed: {100 * increment:.1f} % of the full backup")
             if options.before:
                 ratio = statistics.median(one["restore"].seconds / one[LOAD_BEFORE].seconds for one in rounds)
                 print(f"A restore takes {ratio:.2f} of the time of the older `kv load`")

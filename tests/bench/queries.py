@@ -41,6 +41,14 @@ class Cost(NamedTuple):
     server_bytes: int
 
 
+def wait_for_merges(cluster: Flotilla) -> float:
+    """Stores begin to merge the tables of a load within 10 s of its end. Returns the servers' CPU seconds until they are done."""
+    before = usage_of(cluster.pids())
+    time.sleep(10)
+    wait_until_quiet(cluster.pids())
+    return usage_of(cluster.pids()).since(before).cpu_seconds
+
+
 def load(cluster: Flotilla, cli: list[str], first: int, end: int) -> None:
     draw = random.Random(first)
     with subprocess.Popen([*cli, "kv", "load", "--format", "tsv", "-"], stdin=subprocess.PIPE, stdout=subprocess.DEVNULL,
@@ -53,7 +61,7 @@ def load(cluster: Flotilla, cli: list[str], first: int, end: int) -> None:
             loader.stdin.write(f"order/{i:08}\t{json.dumps(order, separators=(',', ':'))}\n")
     if loader.returncode != 0:
         sys.exit("queries: the load failed")
-    wait_until_quiet(cluster.pids())
+    wait_for_merges(cluster)
 
 
 def loopback_bytes() -> int:
