@@ -65,8 +65,10 @@ class ReleasesTest(unittest.TestCase):
         def found(pattern, name):
             return set(re.findall(pattern, (ROOT / name).read_text(), re.M))
 
+        current = found(r"^set\(FLOTILLA_VERSION ([\d.]+)\)$", "CMakeLists.txt")
+        self.assertEqual(len(current), 1, "CMakeLists.txt names the version in another way")
         self.assertEqual(found(r"^([\d.]+)\t[0-9a-f]{40}\t\d+$", "tests/upgrade/releases.tsv"),
-                         found(r"^## ([\d.]+)$", "CHANGELOG.md") - found(r"Flotilla VERSION (\S+)", "CMakeLists.txt"))
+                         found(r"^## ([\d.]+)$", "CHANGELOG.md") - current)
 
 
 if __name__ == "__main__":
