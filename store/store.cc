@@ -193,7 +193,7 @@ absl::Status Store::Impl::OpenEngines() {
       &base_.clock);
   // Before the engines: on a full disk they need the reserves.
   storage_.compaction_reserve.emplace(&base_.files, config_.data_dir, config_.storage.reserve_bytes,
-                                      &base_.clock,
+                                      &base_.clock, &base_.metrics,
                                       [this] { return engine::RoomForLevel0(*storage_.engine); });
   storage_.disk = std::make_unique<disk::DiskReserve>(
       &base_.files, config_.data_dir, config_.storage.reserve_bytes, &base_.clock, &base_.metrics);

@@ -52,6 +52,7 @@ uint64_t RoomForLevel0(const RocksKvEngine& engine) {
 
 CompactionReserve::CompactionReserve(env::FileSystem* files, std::string dir,
                                      uint64_t reserve_bytes, const env::Clock* clock,
+                                     metrics::Registry* metrics,
                                      std::function<uint64_t()> needed_bytes)
     : files_(files),
       dir_(std::move(dir)),
@@ -59,6 +60,9 @@ CompactionReserve::CompactionReserve(env::FileSystem* files, std::string dir,
       reserve_(reserve_bytes),
       clock_(clock),
       needed_bytes_(std::move(needed_bytes)),
+      held_gauge_(metrics->AddGauge(
+          "flotilla_disk_compaction_reserve_bytes",
+          "Bytes of the data disk that are held for the next compaction of level 0")),
       next_(clock->Now()),
       held_(files->FileSize(path_).value_or(0)) {
   Release();
@@ -90,6 +94,7 @@ void CompactionReserve::Resize(uint64_t bytes) {
   if (bytes == held_) return;
   const absl::Status status = bytes == 0 ? files_->Remove(path_) : files_->Allocate(path_, bytes);
   held_ = files_->FileSize(path_).value_or(0);
+  held_gauge_.Set(static_cast<double>(held_));
   if (!std::exchange(has_failed_, !status.ok()) && has_failed_)
     LOG_WARN("data disk: cannot resize the reserve for compactions: {}", status.ToString());
 }

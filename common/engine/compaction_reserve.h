@@ -19,6 +19,7 @@
 #include "common/env/clock.h"
 #include "common/env/file_system.h"
 #include "common/env/stage.h"
+#include "common/metrics/registry.h"
 
 namespace flotilla::engine {
 
@@ -33,7 +34,8 @@ class CompactionReserve final : public env::Stage {
   // It removes the file of an earlier run. The pointers must outlive it. With a `reserve_bytes` of
   // 0 it holds nothing. Only RunOnce calls `needed_bytes`.
   CompactionReserve(env::FileSystem* files, std::string dir, uint64_t reserve_bytes,
-                    const env::Clock* clock, std::function<uint64_t()> needed_bytes);
+                    const env::Clock* clock, metrics::Registry* metrics,
+                    std::function<uint64_t()> needed_bytes);
   ~CompactionReserve() override { Release(); }
 
   // For a writer that cannot wait for the next check.
@@ -52,6 +54,7 @@ class CompactionReserve final : public env::Stage {
   const uint64_t reserve_;
   const env::Clock* const clock_;
   const std::function<uint64_t()> needed_bytes_;
+  metrics::Gauge& held_gauge_;
   env::Instant next_;
   Mutex mutex_;
   uint64_t held_ ABSL_GUARDED_BY(mutex_) = 0;

@@ -1,5 +1,6 @@
 #include "common/engine/compaction_reserve.h"
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <chrono>
@@ -22,7 +23,9 @@ class CompactionReserveTest : public ::testing::Test {
   }
 
   void Open(uint64_t reserve) {
-    subject_.emplace(&files_, "data", reserve, &clock_, [this] { return needed_; });
+    subject_.reset();
+    subject_.emplace(&files_, "data", reserve, &clock_, &registry_.emplace(),
+                     [this] { return needed_; });
   }
   uint64_t Held() { return files_.FileSize(kPath).value_or(0); }
   uint64_t HeldFor(uint64_t needed) {
@@ -34,6 +37,7 @@ class CompactionReserveTest : public ::testing::Test {
 
   env::ManualClock clock_;
   env::MemoryFileSystem files_;
+  std::optional<metrics::Registry> registry_;
   uint64_t needed_ = 0;
   std::optional<CompactionReserve> subject_;
 };
@@ -63,6 +67,13 @@ TEST_F(CompactionReserveTest, AWriterNeedNotWaitForIt) {
   subject_->Release();
   EXPECT_EQ(Held(), 0);
   EXPECT_EQ(HeldFor(2000), 2000);
+}
+
+TEST_F(CompactionReserveTest, AGaugeShowsWhatItHolds) {
+  ASSERT_EQ(HeldFor(2000), 2000);
+  EXPECT_THAT(registry_->ToText(), ::testing::HasSubstr("compaction_reserve_bytes 2000\n"));
+  subject_->Release();
+  EXPECT_THAT(registry_->ToText(), ::testing::HasSubstr("compaction_reserve_bytes 0\n"));
 }
 
 TEST_F(CompactionReserveTest, NoFileOutlastsAStopOrTheStartAfterAKill) {
