@@ -158,7 +158,7 @@ void RegionManager::OnMessageToUnknownGroup(net::Envelope envelope) {
   const PeerId to = envelope.message.to;
   const auto* hint = std::get_if<RangeHint>(&*context);
   const bool range_taken = hint != nullptr && (!deps_.index->Overlapping(hint->range, 1).empty() ||
-                                               HasLogEntries(*deps_.log_engine, region_id));
+                                               orphaned_logs_.Blocks(region_id));
   std::optional<RegionState> tombstone;
   UnknownRegionAction action = UnknownRegionAction::kDrop;
   bool is_starting = false;

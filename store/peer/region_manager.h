@@ -155,6 +155,7 @@ class RegionManager final : public multiraft::Tenant {
   HashReportSink on_hash_report_;
   SafePoints* safe_points_ = nullptr;
   std::atomic<bool> is_leaving_{false};
+  OrphanedLogs orphaned_logs_{deps_.log_engine};
 
   Mutex mutex_;
   std::map<RegionId, Group> groups_ ABSL_GUARDED_BY(mutex_);

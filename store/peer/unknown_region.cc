@@ -3,6 +3,8 @@
 #include <utility>
 #include <variant>
 
+#include "common/base/log.h"
+
 namespace flotilla::store {
 namespace {
 
@@ -37,11 +39,6 @@ UnknownRegionAction DecideUnknown(const net::Envelope& envelope, const MessageCo
   return is_vote ? UnknownRegionAction::kKeepVote : UnknownRegionAction::kDrop;
 }
 
-bool HasLogEntries(const raftlog::LogEngine& log_engine, RegionId region_id) {
-  const absl::StatusOr<raftlog::GroupState> log = log_engine.Load(region_id);
-  return log.ok() && log->last != raft::EntryId{};
-}
-
 // Sent as a refused pre-vote, which carries its sender's commit position. Its term is obsolete, so
 // that it has no other effect.
 net::Envelope MakeCommittedAnswer(const net::Envelope& request, StoreId self,
@@ -56,6 +53,19 @@ net::Envelope MakeCommittedAnswer(const net::Envelope& request, StoreId self,
   answer.message.term = committed.term;
   answer.message.body = raft::VoteResponse{.pre_vote = true, .rejected = true, .commit = committed};
   return answer;
+}
+
+bool OrphanedLogs::Blocks(RegionId region_id) {
+  const absl::StatusOr<raftlog::GroupState> log = log_engine_->Load(region_id);
+  if (!log.ok() || log->last == raft::EntryId{}) return false;
+  MutexLock lock(mutex_);
+  if (reported_.insert(region_id).second) {
+    LOG_WARN(
+        "region {}: this store has its log but not its data, so it takes no replica of it; if the "
+        "region stays short of one, replace the store as one with damaged data",
+        region_id);
+  }
+  return true;
 }
 
 void PendingVotes::Keep(net::Envelope envelope, env::Instant now) {

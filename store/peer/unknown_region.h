@@ -10,8 +10,10 @@
 #define FLOTILLA_STORE_PEER_UNKNOWN_REGION_H_
 
 #include <deque>
+#include <set>
 #include <vector>
 
+#include "common/base/mutex.h"
 #include "common/env/clock.h"
 #include "common/net/envelope.h"
 #include "common/raftlog/log_engine.h"
@@ -23,7 +25,7 @@ namespace flotilla::store {
 enum class UnknownRegionAction {
   kDrop,
   kKeepVote,     // The range is another region's: a split is probably about to make the region.
-  kCreatePeer,   // It waits for a snapshot, or for the log from its beginning.
+  kCreatePeer,   // It waits for a snapshot.
   kTellRemoved,  // The sender was removed from the region.
   // Our peer was removed, the sender is still a member and does not know it: it needs our vote
   // until it learns that the removal is committed.
@@ -35,13 +37,28 @@ enum class UnknownRegionAction {
 UnknownRegionAction DecideUnknown(const net::Envelope& envelope, const MessageContext& context,
                                   const RegionState* tombstone, bool range_taken);
 
-// After a crash, a split's child has its log but no state until its parent has replayed the split.
-// A peer that waits for a snapshot cannot start from that log, and must not discard it.
-bool HasLogEntries(const raftlog::LogEngine& log_engine, RegionId region_id);
-
 // kTellCommitted's answer to a request for a vote, from store `self`.
 net::Envelope MakeCommittedAnswer(const net::Envelope& request, StoreId self,
                                   raft::EntryId committed);
+
+// Logs with entries whose region has no state here. After a crash, a split's child has one until
+// its parent has replayed the split, and the parent holds the range meanwhile. Releases before
+// 0.5.0 could remove the parent first, so that the log stays. A peer that waits for a snapshot
+// cannot start from such a log, and must not discard it.
+//
+// Thread-safe.
+class OrphanedLogs {
+ public:
+  explicit OrphanedLogs(const raftlog::LogEngine* log_engine) : log_engine_(log_engine) {}
+
+  // For a region whose range is free on the store. It warns once of each region.
+  bool Blocks(RegionId region_id);
+
+ private:
+  const raftlog::LogEngine* const log_engine_;
+  Mutex mutex_;
+  std::set<RegionId> reported_ ABSL_GUARDED_BY(mutex_);
+};
 
 // Requests for votes that wait for a split. Bounded in number and in age; what does not fit is
 // forgotten, oldest first: the candidate asks again after its timeout.

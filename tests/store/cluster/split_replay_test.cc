@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "store/region/message_context.h"
+#include "tests/common/tls/log_lines.h"
 #include "tests/store/store_cluster.h"
 
 namespace flotilla::store {
@@ -16,6 +17,7 @@ namespace {
 constexpr char kChildKey[] = "a";
 constexpr char kParentKey[] = "z";
 constexpr uint64_t kLater = 1000;
+constexpr char kWarning[] = "has its log but not its data";
 
 StoreClusterOptions OneEntryAtATime() {
   StoreClusterOptions options;
@@ -59,8 +61,10 @@ class SplitReplayTest : public ::testing::Test {
     EXPECT_TRUE(cluster_.RunUntil([&] { return cluster_.ViewOn(3, kParentKey) == nullptr; }));
     EXPECT_NE(cluster_.ViewOn(3, kChildKey), nullptr);
     EXPECT_TRUE(HasLastWrite());
+    EXPECT_EQ(log_.Count(kWarning), 0);
   }
 
+  LogLines log_;
   StoreCluster cluster_{OneEntryAtATime()};
   RegionViewPtr parent_;
   RegionViewPtr child_;
@@ -92,10 +96,11 @@ TEST_F(SplitReplayTest, AMessageCreatesNoPeerOverALogWithoutAState) {
   cluster_.Restart(3);
   ASSERT_EQ(cluster_.store(3).index().size(), 0u);
 
-  Deliver(*child_, kLater, RangeHint{child_->region.range()});
+  for (int i = 0; i < 3; ++i) Deliver(*child_, kLater, RangeHint{child_->region.range()});
   cluster_.world().RunFor(std::chrono::seconds(5));
   EXPECT_EQ(cluster_.store(3).index().size(), 0u);
   EXPECT_EQ(cluster_.Get(kChildKey), "after");
+  EXPECT_EQ(log_.Count(kWarning), 1);
 }
 
 }  // namespace
