@@ -1,6 +1,9 @@
 #include "store/service/batch_stream.h"
 
+#include <google/protobuf/arena.h>
+
 #include <algorithm>
+#include <array>
 #include <optional>
 #include <utility>
 
@@ -33,6 +36,10 @@ constexpr env::Duration kFeedbackInterval = std::chrono::seconds(1);
 // This many answers of one region are worth a message of their own: the client can then work
 // while the store does. A client of many regions has other stores' answers to work on.
 constexpr size_t kEnoughAnswers = 64;
+// It holds the objects of a get or a put, and leaves an item within the allocator's small sizes.
+constexpr size_t kArenaBytes = 680;
+// Larger requests get no arena, because one does not reuse the space of arrays that have grown.
+constexpr size_t kMaxBytesForArena = 2048;
 
 absl::Status Unparsable() {
   return absl::InvalidArgumentError("a request of the batch cannot be parsed");
@@ -67,6 +74,7 @@ struct BatchStream::Item final : Call {
   BatchStream* const stream;
   // It is set while a handler has the item.
   std::shared_ptr<BatchStream> keeps_stream;
+  // Null for a request in the arena.
   std::unique_ptr<Message> own_request;
   std::unique_ptr<Message> own_response;
   const google::protobuf::FieldDescriptor* answer = nullptr;
@@ -74,6 +82,10 @@ struct BatchStream::Item final : Call {
   // These two count as in flight.
   size_t request_bytes = 0;
   size_t answer_bytes = 0;
+  // Answers come in any order, when their requests have left the CPU's cache. A request of separate
+  // objects would then cost a miss for each, and another when the allocator reuses it.
+  alignas(8) std::array<char, kArenaBytes> block;
+  google::protobuf::Arena arena{block.data(), block.size()};
 };
 
 rpc::StreamAcceptor BatchStream::AcceptorFor(Entrance* entrance) {
@@ -234,7 +246,11 @@ absl::Status BatchStream::Prepare(std::string_view unparsed, const absl::Status&
     request_bytes_ += cost;
     in_flight_->Grow(0, cost);
   }
-  item.own_request.reset(item.request = facts.request->New());
+  if (unparsed.size() <= kMaxBytesForArena) {
+    item.request = facts.request->New(&item.arena);
+  } else {
+    item.own_request.reset(item.request = facts.request->New());
+  }
   if (!item.request->ParseFromArray(command.body.data(), static_cast<int>(command.body.size()))) {
     item.method = nullptr;
     return Unparsable();
