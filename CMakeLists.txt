@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.22...3.25)
-set(FLOTILLA_VERSION 0.5.0)
+set(FLOTILLA_VERSION 0.6.0)
 # The client library hides Debian's gRPC, Protobuf and abseil, or else uses the application's (docs/using/client.md).
 if(NOT DEFINED FLOTILLA_HIDE_DEPENDENCIES)
   set(FLOTILLA_HIDE_DEPENDENCIES ON)
