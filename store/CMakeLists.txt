@@ -6,7 +6,7 @@ add_subdirectory(tidb)
 add_subdirectory(txn)
 set(store_sources)
 foreach(folder . format request scheduler kv range region operation peer split consistency expiry heartbeat quorum_loss service
-    concurrency gc resolve query backup feed tenant)
+    concurrency gc resolve query backup feed tenant config directory)
   file(GLOB folder_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/*.cc)
   list(FILTER folder_sources EXCLUDE REGEX "/main\\.cc$")
   list(APPEND store_sources ${folder_sources})

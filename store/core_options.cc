@@ -8,8 +8,8 @@
 #include "absl/strings/str_cat.h"
 #include "common/multiraft/log_truncation.h"
 #include "common/rpc/process.h"
-#include "store/cpu_budget.h"
-#include "store/memory_budget.h"
+#include "store/config/cpu_budget.h"
+#include "store/config/memory_budget.h"
 
 namespace flotilla::store {
 namespace {

@@ -7,7 +7,7 @@
 #include "common/engine/rocks_options.h"
 #include "common/raftlog/migrating_log_engine.h"
 #include "common/rpc/server.h"
-#include "store/store_config.h"
+#include "store/config/store_config.h"
 #include "store/store_core.h"
 
 namespace flotilla::store {

@@ -22,9 +22,9 @@
 #include "common/env/thread_scheduler.h"
 #include "common/metrics/process.h"
 #include "common/rpc/process.h"
-#include "store/memory_watch.h"
+#include "store/config/memory_watch.h"
+#include "store/config/store_config.h"
 #include "store/store.h"
-#include "store/store_config.h"
 
 namespace flotilla::store {
 namespace {

@@ -9,7 +9,7 @@
 
 #include "absl/status/statusor.h"
 #include "common/env/clock.h"
-#include "store/store_config.h"
+#include "store/config/store_config.h"
 
 namespace flotilla::store {
 

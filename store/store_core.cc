@@ -8,7 +8,7 @@
 #include "store/import/import_api.h"
 #include "store/operation/erase.h"
 #include "store/operation/purge.h"
-#include "store/recovery.h"
+#include "store/peer/recovery.h"
 #include "store/region/region_storage.h"
 #include "store/service/lock_wait_api.h"
 #include "store/snapshot/grpc_snapshot.h"

@@ -9,7 +9,7 @@
 #include "common/config/toml_file.h"
 #include "common/config/value.h"
 #include "pd/pd_config.h"
-#include "store/store_config.h"
+#include "store/config/store_config.h"
 #include "tests/fuzz/fuzz_input.h"
 #include "tests/fuzz/fuzz_target.h"
 

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "common/base/check.h"
-#include "store/recovery.h"
+#include "store/peer/recovery.h"
 
 namespace flotilla::store {
 namespace {

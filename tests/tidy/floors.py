@@ -23,7 +23,7 @@ FLOOR_OF = dict(FLOORS)
 LAYERS = {
     "store": ["admission", "format snapshot tidb", "txn", "region", "concurrency operation range", "split tenant", "request",
               "scheduler", "kv peer resolve", "coprocessor",
-              "backup consistency expiry feed gc heartbeat import query quorum_loss service"],
+              "backup consistency expiry feed gc heartbeat import query quorum_loss service", "config", "directory"],
     "pd": ["id keyspace tso", "cluster gc", "schedule", "meta", "leader", "member", "api founding recovery", "etcd",
            "http service"],
     "client": ["sdk", "example feed query sql toolkit", "backup web", "cli"],

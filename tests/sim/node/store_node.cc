@@ -10,7 +10,7 @@
 #include "common/base/status_macros.h"
 #include "common/engine/read_attempt.h"
 #include "common/pdclient/grpc_pd_client.h"
-#include "store/bootstrap.h"
+#include "store/directory/bootstrap.h"
 #include "store/service/forwarding.h"
 #include "store/snapshot/grpc_snapshot.h"
 #include "tests/sim/check/commit_records.h"
