@@ -28,7 +28,6 @@ ReplicaOptions MakeReplicaOptions(const PdConfig& config) {
   options.host.tick_interval = config.raft.tick;
   options.host.election_timeout_ticks = config.raft.election_ticks;
   options.host.heartbeat_ticks = config.raft.heartbeat_ticks;
-  options.host.monitors_health = true;
   options.host.leader_priority = config.leader_priority;
   options.host.max_log_entries = config.raft.max_log_entries;
   options.host.slow_after = config.log.slow_requests;

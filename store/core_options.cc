@@ -39,7 +39,6 @@ multiraft::HostConfig HostConfigOf(const StoreConfig& config) {
   host.apply_workers = config.raft.apply_workers;
   host.tick_interval = config.raft.tick;
   host.election_timeout_ticks = config.raft.election_ticks;
-  host.monitors_health = true;
   host.heartbeat_ticks = config.raft.heartbeat_ticks;
   // Rounded up: 0 is never.
   host.hibernate_after_ticks = static_cast<uint32_t>(
@@ -97,7 +96,6 @@ StoreCoreOptions CoreOptionsOf(const StoreConfig& config) {
   options.writes = WriteLimitsOf(config, options.host);
   options.snapshot.registry.root = absl::StrCat(config.data_dir, "/snapshot");
   options.import_dir = absl::StrCat(config.data_dir, "/import");
-  options.pings_pd = true;
   return options;
 }
 

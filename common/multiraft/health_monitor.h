@@ -107,7 +107,7 @@ class HealthMonitor {
     // These are ticks.
     uint64_t shares_until = 0;
     uint64_t asks_until = 0;
-    uint64_t alive_until = 0;  // 0: it has never sent a probe, perhaps because it is too old.
+    uint64_t alive_until = 0;  // 0: no probe of it has arrived yet.
     uint64_t silent_for = 0;
     uint64_t blocked_for = 0;
     std::deque<int64_t> round_trips_us;

@@ -115,8 +115,7 @@ class Host::Impl {
 
   WorkerInbox& WorkerOf(RegionId region_id) { return router_.WorkerOf(region_id); }
   bool IsStalled(RegionId region_id) {
-    return config_.monitors_health &&
-           WorkerOf(region_id).missed_ticks() > config_.election_timeout_ticks * 3 / 2;
+    return WorkerOf(region_id).missed_ticks() > config_.election_timeout_ticks * 3 / 2;
   }
   const Router& router() const { return router_; }
   // Any worker may have groups that rely on the pulse. If it is lost because an inbox is full,
@@ -160,7 +159,6 @@ class Host::Impl {
       readings.missed_raft_ticks = std::max(readings.missed_raft_ticks, inbox.missed_ticks());
       inbox.PushTick();
     }
-    if (!config_.monitors_health) return;
     for (const auto& worker : apply_workers_)
       readings.appliers.push_back({worker->has_work(), worker->batches()});
     std::vector<net::Envelope> probes = health_.Tick(readings, clock_->Now());

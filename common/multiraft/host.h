@@ -39,9 +39,7 @@ struct HostConfig {
   env::Duration tick_interval = std::chrono::milliseconds(100);
   uint32_t election_timeout_ticks = 10;
   uint32_t heartbeat_ticks = 3;
-  // It probes its partners, and its leaders resign without progress (health_monitor.h).
-  bool monitors_health = false;
-  // Probes pass it on to the partners.
+  // Probes pass it on to the partners (health_monitor.h).
   uint32_t leader_priority = 0;
   // A group hibernates (hibernation_keeper.h) after being idle this long, or as long as it was in
   // use; 0: never. After max_hibernation_ticks at the latest, each member checks that the others
@@ -214,7 +212,7 @@ class Host final : public Replicator {
   void ReportUnreachable(StoreId store_id);
   // How slow the log's disk is, from 1 to 100: see raftlog::SlowScore. Thread-safe.
   double SlowScore();
-  // It has no symptoms without HostConfig::monitors_health.
+  // It has no symptoms before the first tick.
   liveness::v1::ServerHealth Health() const;
   // A store calls it twice a second. If that ends only here, its leaders resign.
   void OnPdAnswered();

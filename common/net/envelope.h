@@ -38,8 +38,7 @@ struct Envelope {
   Bytes context;
   // The sender's disk has no room for more data.
   bool disk_full = false;
-  // On a heartbeat response: the longest lease that the sender's election timeout allows. 0:
-  // unknown.
+  // On a heartbeat response: the longest lease that the sender's election timeout allows.
   uint32_t lease_ms = 0;
   // On a heartbeat: the first log index that a lagging member lacks. 0: none lags.
   Index log_needed_from;

@@ -60,7 +60,7 @@ void StoreHeartbeat::SendNow() {
 
 bool StoreHeartbeat::RunOnce() {
   const env::Instant now = clock_->Now();
-  if (options_.pings && now >= next_ping_) {
+  if (now >= next_ping_) {
     next_ping_ = now + kPingInterval;
     Ping();
   }
@@ -85,7 +85,7 @@ void StoreHeartbeat::Ping() {
   if (request.has_health()) request.mutable_health()->set_pd_proxy(pd_->LeaderProxy());
   request.set_started_at_ms(started_ms_);
   request.set_store_id(store_id_.value());
-  // Errors are not logged: an older PD lacks the call, and the heartbeat reports any other cause.
+  // Errors are not logged: the heartbeat reports the same causes, and less often.
   pd_->CallMethod<PingRequest, PingResponse>(
       "flotilla.liveness.v1.Liveness/Ping", std::move(request),
       [pings = pings_](const absl::StatusOr<PingResponse>& response) {

@@ -37,15 +37,13 @@ inline constexpr env::Duration kPingInterval = std::chrono::milliseconds(500);
 
 struct StoreHeartbeatOptions {
   env::Duration interval = std::chrono::seconds(10);
-  // Whether it also pings PD (proto/flotilla/liveness.proto).
-  bool pings = false;
   // May be empty.
   OnStoreRemoved on_removed = nullptr;
   // Pings carry its health, and it learns of their answers. May be null.
   multiraft::Host* host = nullptr;
 };
 
-// The stage that sends this store's heartbeats to PD.
+// The stage that sends this store's heartbeats and pings (proto/flotilla/liveness.proto) to PD.
 //
 // Thread: its own, but for SendNow.
 class StoreHeartbeat final : public env::Stage {
@@ -62,9 +60,7 @@ class StoreHeartbeat final : public env::Stage {
 
   std::string_view name() const override { return "heartbeat"; }
   bool RunOnce() override;
-  std::optional<env::Instant> next_deadline() const override {
-    return options_.pings ? std::min(next_, next_ping_) : next_;
-  }
+  std::optional<env::Instant> next_deadline() const override { return std::min(next_, next_ping_); }
 
  private:
   struct Pings {

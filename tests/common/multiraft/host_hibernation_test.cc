@@ -155,7 +155,7 @@ TEST_F(HostHibernationTest, LostMessagesOfAHibernatedWriteAreMadeUpFor) {
   }
 }
 
-// As followers of releases before 0.3.0 do: without heartbeats they would elect another leader.
+// Without heartbeats, that follower would start an election.
 TEST_F(HostHibernationTest, AFollowerThatWakesForAWriteWakesItsLeader) {
   Start(13);
   cluster_->world().RunFor(seconds(2));
