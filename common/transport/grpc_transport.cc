@@ -101,7 +101,6 @@ class GrpcTransport::Link final : public StreamDelegate, public std::enable_shar
   void OnIncoming(Message* message) override {
     const auto& response = *static_cast<raft::v1::ExchangeResponse*>(message);
     const std::string& zone = shared_->options.zone;
-    reads_packed_ = response.reads_packed();
     crosses_zones_ = !zone.empty() && !response.zone().empty() && response.zone() != zone;
     watch_.OnAcknowledged(Now());
   }
@@ -109,14 +108,14 @@ class GrpcTransport::Link final : public StreamDelegate, public std::enable_shar
   bool FillNext(Message* message) override {
     raft::v1::EnvelopeBatch batch;
     const GrpcTransportOptions& options = shared_->options;
-    if (const size_t queued = queue_.size(); reads_packed_ && queued > 1) {
+    if (const size_t queued = queue_.size(); queued > 1) {
       ReserveForPacking(std::min(queued, options.max_batch_messages),
                         std::min(queue_.bytes(), options.max_batch_bytes), batch.mutable_packed());
     }
     const auto add = [this, &batch](const net::Envelope& envelope) {
       // The receiver takes the packed ones first, so none may follow one that is not.
-      const bool may_pack = reads_packed_ && batch.envelopes().empty();
-      if (!may_pack || !TryPack(envelope, batch.mutable_packed())) AddToBatch(envelope, &batch);
+      if (batch.envelopes().empty() && TryPack(envelope, batch.mutable_packed())) return;
+      AddToBatch(envelope, &batch);
     };
     const size_t taken = queue_.TakeUpTo(options.max_batch_messages, options.max_batch_bytes, add);
     const env::Instant now = Now();
@@ -145,8 +144,8 @@ class GrpcTransport::Link final : public StreamDelegate, public std::enable_shar
       LOG_WARN("raft stream to store {} for {} broke: {}", to_, Name(lane_), status.ToString());
     }
     watch_.OnDown();
-    // The store may come back with an older release.
-    reads_packed_ = crosses_zones_ = false;
+    // The store may come back in another zone.
+    crosses_zones_ = false;
     // What broke a stream may have spoiled its connection for the next one, such as the table that
     // headers are compressed with. One that could not connect waits before it tries again, and the
     // stream does so itself: both together would fail, and lose what is queued, when the store is
@@ -213,7 +212,6 @@ class GrpcTransport::Link final : public StreamDelegate, public std::enable_shar
   // them.
   std::shared_ptr<Channel> channel_;
   StallWatch watch_;
-  bool reads_packed_ = false;
   bool crosses_zones_ = false;
   int batches_to_skip_ = 0;
   bool looking_ = false;

@@ -35,6 +35,7 @@ class Exchange final
     control_->Close(status);
   }
   bool Fill(raft::v1::ExchangeResponse* response) override {
+    // Senders of release 0.5.0 pack no messages without it.
     response->set_reads_packed(owes_answer_);
     if (owes_answer_) response->set_zone(zone_);
     return std::exchange(owes_answer_, false);

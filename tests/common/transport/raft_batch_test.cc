@@ -26,9 +26,7 @@ net::Envelope Acknowledgement(uint64_t region) {
 
 // The other store, as the test changes it.
 struct FarEnd {
-  bool reads_packed = false;
   std::vector<EnvelopeBatch> batches;
-  std::shared_ptr<StreamControl> stream;
 };
 
 class BatchRecorder final
@@ -46,8 +44,7 @@ class BatchRecorder final
     if (batch.envelopes().empty() && batch.packed().numbers().empty()) return;
     end_.Update([&](FarEnd& end) { end.batches.push_back(batch); });
   }
-  bool Fill(raft::v1::ExchangeResponse* response) override {
-    response->set_reads_packed(owes_answer_ && end_.Get().reads_packed);
+  bool Fill(raft::v1::ExchangeResponse* /*response*/) override {
     return std::exchange(owes_answer_, false);
   }
 
@@ -57,11 +54,9 @@ class BatchRecorder final
 
 class RaftBatchTest : public ::testing::Test {
  protected:
-  void Start(bool reads_packed) {
-    end_.Update([&](FarEnd& end) { end.reads_packed = reads_packed; });
+  RaftBatchTest() {
     server_.server().AddStream({"flotilla.raft.v1.RaftTransport/Exchange", auth::kStores},
-                               [far = end_](std::shared_ptr<StreamControl> stream) {
-                                 far.Update([&](FarEnd& end) { end.stream = stream; });
+                               [far = end_](std::shared_ptr<StreamControl>) {
                                  return std::make_shared<BatchRecorder>(far);
                                });
     server_.Start();
@@ -69,7 +64,7 @@ class RaftBatchTest : public ::testing::Test {
         GrpcTransportOptions{.store_id = StoreId(1), .cluster_id = ClusterId(7), .backoff = {}},
         &client_.loop(), &client_.pool(),
         [address = server_.address()](StoreId, auto done) { std::move(done)(address); },
-        [broken = broken_](StoreId) { broken.Set(true); }, &registry_);
+        [](StoreId) {}, &registry_);
   }
   // The first batch that arrives for these messages.
   EnvelopeBatch Exchange(std::vector<net::Envelope> envelopes) {
@@ -79,43 +74,46 @@ class RaftBatchTest : public ::testing::Test {
     EXPECT_TRUE(arrived);
     return arrived ? end_.Get().batches.front() : EnvelopeBatch();
   }
-  bool PacksSoon() {
-    for (int i = 0; i < 100; ++i) {
-      if (Exchange({Acknowledgement(1)}).has_packed()) return true;
-    }
-    return false;
-  }
 
   Box<FarEnd> end_;
-  Box<bool> broken_;
   TestServer server_;
   metrics::Registry registry_;
   TestClient client_;
   std::unique_ptr<GrpcTransport> transport_;
 };
 
-TEST_F(RaftBatchTest, AnOlderReleaseGetsNothingPacked) {
-  Start(/*reads_packed=*/false);
-  EXPECT_FALSE(PacksSoon());
-}
-
-TEST_F(RaftBatchTest, ANewStreamIsNotPackedUntilItsReceiverSaysSo) {
-  Start(/*reads_packed=*/true);
-  ASSERT_TRUE(PacksSoon());
-  end_.Update([](FarEnd& end) { end.reads_packed = false; });
-  end_.Get().stream->Close(absl::UnavailableError("downgraded"));
-  ASSERT_TRUE(broken_.WaitUntil([](bool broken) { return broken; }));
-  EXPECT_FALSE(PacksSoon());
+TEST_F(RaftBatchTest, TheFirstBatchOfAStreamIsPacked) {
+  const EnvelopeBatch batch = Exchange({Acknowledgement(1)});
+  EXPECT_EQ(batch.packed().numbers_size(), 10);
+  EXPECT_EQ(batch.envelopes_size(), 0);
 }
 
 TEST_F(RaftBatchTest, APackedMessageDoesNotOvertakeAnother) {
-  Start(/*reads_packed=*/true);
-  ASSERT_TRUE(PacksSoon());
   std::vector<net::Envelope> round = {Acknowledgement(1), Acknowledgement(2), Acknowledgement(3)};
   round[1].disk_full = true;
   const EnvelopeBatch batch = Exchange(round);
   // The loop may have been awake, and taken the first one alone.
   EXPECT_EQ(batch.packed().numbers_size(), 10) << "only the first";
+}
+
+// Release 0.5.0 begins each stream so, and packs nothing until it gets this answer.
+TEST(RaftReceiverTest, AnUnpackedBatchIsDeliveredAndAnsweredWithReadsPacked) {
+  metrics::Registry registry;
+  int delivered = 0;
+  RaftReceiver receiver(
+      StoreId(2), ClusterId(7), [&](const net::Envelope&) { ++delivered; }, &registry);
+  EnvelopeBatch batch;
+  batch.set_to_store(2);
+  AddToBatch(Acknowledgement(1), &batch);
+  raft::v1::CheckedBatch sealed;
+  SealBatch(batch, &sealed);
+  sealed.set_acknowledge(true);
+  const auto stream = receiver.acceptor()(nullptr);
+  stream->OnIncoming(&sealed);
+  EXPECT_EQ(delivered, 1);
+  raft::v1::ExchangeResponse response;
+  ASSERT_TRUE(stream->FillNext(&response));
+  EXPECT_TRUE(response.reads_packed());
 }
 
 TEST(RaftReceiverTest, AStageIsWokenOnceTheWholeBatchIsDelivered) {
