@@ -50,10 +50,6 @@ absl::StatusOr<SnapshotMessage> DecodeHeader(const SnapshotOrigin& self,
   }
   SnapshotHeader header;
   ASSIGN_OR_RETURN(header.manifest, DecodeManifest(in->manifest()));
-  if (!header.manifest.has_checksums) {
-    return absl::FailedPreconditionError(absl::StrFormat(
-        "store %d sends snapshots of an earlier version: upgrade it", in->from_store()));
-  }
   ASSIGN_OR_RETURN(header.envelope, rpc::DecodeEnvelope(in->mutable_envelope(),
                                                         StoreId(in->from_store()), self.store_id));
   return SnapshotMessage(std::move(header));

@@ -68,7 +68,7 @@ absl::StatusOr<SnapshotManifest> SnapshotInstaller::Install(
   for (const SnapshotFile& file : manifest.files) {
     tables.push_back({file.cf, snapshot->PathOf(file), file.size_bytes, file.key_count,
                       file.checksum,
-                      /*is_verified=*/manifest.has_checksums});
+                      /*is_verified=*/true});
   }
   RETURN_IF_ERROR(engine_->IngestFiles(tables));
 
@@ -109,7 +109,6 @@ absl::Status SnapshotInstaller::VerifyFiles(const StoredSnapshot& snapshot) cons
   for (const SnapshotFile& file : snapshot.manifest.files) {
     const std::string path = snapshot.PathOf(file);
     ASSIGN_OR_RETURN(const uint64_t size, registry_->files().FileSize(path));
-    if (!snapshot.manifest.has_checksums && size == file.size_bytes) continue;
     ASSIGN_OR_RETURN(const uint64_t checksum,
                      FileChecksum(registry_->files(), path, file.size_bytes, check_pace_));
     if (size != file.size_bytes || checksum != file.checksum) {

@@ -8,7 +8,6 @@ namespace flotilla::store {
 namespace {
 
 constexpr char kManifestVersion = 3;
-constexpr char kVersionWithOtherChecksums = 2;
 // Larger than any disk; a sum of these does not overflow.
 constexpr uint64_t kMaxFileBytes = uint64_t{1} << 56;
 
@@ -104,13 +103,10 @@ absl::StatusOr<SnapshotManifest> DecodeManifest(std::string_view data) {
   const absl::Status malformed =
       absl::DataLossError("the manifest of a snapshot is damaged or of an unknown version");
   std::string_view rest = Unseal(/*magic=*/"", data).value_or("");
-  if (rest.empty()) return malformed;
-  const char version = rest.front();
-  if (version != kManifestVersion && version != kVersionWithOtherChecksums) return malformed;
+  if (!rest.starts_with(kManifestVersion)) return malformed;
   rest.remove_prefix(1);
 
   SnapshotManifest manifest;
-  manifest.has_checksums = version == kManifestVersion;
   std::string_view start;
   std::string_view end;
   std::string_view state;

@@ -51,9 +51,6 @@ struct SnapshotManifest {
   // The region's metadata at that position, in the store's own encoding: carried, not read.
   std::string state;
   std::vector<SnapshotFile> files;  // At most one a column family.
-  // False for a snapshot that an earlier release received (manifest version 2), which used another
-  // checksum algorithm. The data engine then detects damage.
-  bool has_checksums = true;
 
   uint64_t TotalBytes() const;
   bool operator==(const SnapshotManifest&) const = default;

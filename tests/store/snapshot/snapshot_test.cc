@@ -4,7 +4,6 @@
 
 #include <thread>
 
-#include "common/base/checksum.h"
 #include "common/base/coding.h"
 #include "common/env/random.h"
 #include "store/admission/pacer.h"
@@ -373,28 +372,6 @@ TEST_F(SnapshotTest, ReceivedSnapshotsSurviveARestartAndHalfMadeOnesDoNot) {
   // What was built is made again when it is asked for.
   from_->Open();
   EXPECT_THAT(from_->files.List("snapshots").value(), IsEmpty());
-}
-
-// Its log may have been reset to it already: a store that is upgraded in that moment needs it.
-TEST_F(SnapshotTest, WhatAnEarlierVersionReceivedIsInstalled) {
-  Fill(2);
-  from_->SetApplied(3, 20);
-  const raft::Snapshot snapshot = from_->Build();
-  from_->Send(snapshot);
-  Run();
-  const auto stored =
-      to_->service->registry().FindNewest(SnapshotKind::kReceived, kRegion, Index(0));
-  SnapshotManifest manifest = stored->manifest;
-  manifest.files[0].checksum ^= 1;  // Another sum of the same file.
-  std::string data = EncodeManifest(manifest);
-  data.resize(data.size() - 8);
-  data[0] = 2;
-  PutBigEndian64(data, Xxh3(data));
-  ASSERT_TRUE(env::WriteFileAtomically(to_->files, stored->dir + "/MANIFEST", data).ok());
-  to_->Open();
-  const auto installed = Install(snapshot);
-  EXPECT_TRUE(installed.ok()) << installed.status();
-  EXPECT_FALSE(to_->Rows(kDefault).empty());
 }
 
 TEST_F(SnapshotTest, AnInstallationIsDurableWithTheNextFlush) {
