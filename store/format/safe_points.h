@@ -20,7 +20,7 @@
 
 namespace flotilla::store {
 
-// A point that holds nothing back is a varint, as in all releases. Others begin with a zero.
+// A point that holds nothing back is a varint. Others begin with a zero.
 // REQUIRES: it is not 0.
 void PutGcPoint(std::string& out, const GcPoint& point);
 bool GetGcPoint(std::string_view& in, GcPoint& point);

@@ -42,9 +42,9 @@ net::Envelope MakeCommittedAnswer(const net::Envelope& request, StoreId self,
                                   raft::EntryId committed);
 
 // Logs with entries whose region has no state here. After a crash, a split's child has one until
-// its parent has replayed the split, and the parent holds the range meanwhile. Releases before
-// 0.5.0 could remove the parent first, so that the log stays. A peer that waits for a snapshot
-// cannot start from such a log, and must not discard it.
+// its parent has replayed the split, and the parent holds the range meanwhile. A data directory
+// may also have such a log for good, because the parent was removed before its replay. A peer that
+// waits for a snapshot cannot start from such a log, and must not discard it.
 //
 // Thread-safe.
 class OrphanedLogs {

@@ -23,8 +23,8 @@ struct Erasure {
   enum class Kind : uint8_t {
     // The values of raw keys are gone, and their history stays.
     kValues = 1,
-    // All versions are gone, and the caller has declared that no snapshot needs them. Releases
-    // before 0.5.0 also use it for KvDeleteRange.
+    // All versions are gone, and the caller has declared that no snapshot needs them. Stored
+    // entries and records may also have it for KvDeleteRange, or for a deleted keyspace.
     kDestroyed = 2,
     // All versions are gone, by KvDeleteRange or a restore.
     kAllVersions = 3,

@@ -68,8 +68,9 @@ class Region {
   bool MergesInto(RegionId target) const {
     return merge_.IsSource() && merge_.other_id() == target;
   }
-  // Is `present`, the target as this store has it, still before the merge? Then the target decides
-  // what happens to this region's range here; a target that is past it never will.
+  // True if this region merges into `present`, which is this store's replica of the target, and
+  // that replica has not applied the merge yet. Only such a replica can take over this region's
+  // range.
   bool MayBeTakenInBy(const Region& present) const {
     return MergesInto(present.id()) && present.version() <= merge_.other.region_epoch().version();
   }
@@ -82,19 +83,19 @@ class Region {
   // 0: the peer is no member.
   StoreId StoreOf(PeerId peer) const;
   const metapb::Peer* FindPeerOn(StoreId store) const;
-  // In a joint configuration: a change of several members is under way.
+  // True if the region is in a joint configuration, because several members are changing.
   bool InJointState() const;
   // The Raft configuration that the peers' roles describe. Joint states are always left by
   // themselves.
   raft::ConfState conf_state() const;
 
-  // EpochNotMatch when `version`, which a data request saw, is not the present one. Data requests
-  // ignore conf_ver: a change of members does not change a key's value.
+  // Returns EpochNotMatch unless `version`, which a data request saw, is the region's version. Data
+  // requests ignore conf_ver, because a change of members does not change a key's value.
   absl::Status CheckVersion(uint64_t version) const;
-  // EpochNotMatch when either number differs: for changes of the region itself.
+  // Returns EpochNotMatch if the version or conf_ver differs. Changes of the region itself call it.
   absl::Status CheckEpoch(net::Epoch epoch) const;
-  // ProposalInMergingMode while the region takes part in a merge: for what would change its range,
-  // its members or, if it is the source, anything.
+  // Returns ProposalInMergingMode while the region takes part in a merge. Commands that change the
+  // region's range or members call it. In the source of a merge, all commands do.
   absl::Status CheckNotMerging() const;
   // KeyNotInRegion. `engine_key` is in the engine's form.
   absl::Status CheckKey(std::string_view engine_key) const {

@@ -17,7 +17,7 @@ constexpr char kStatePrefix = 's';
 constexpr char kAppliedPrefix = 'a';
 constexpr char kTakenInPrefix = 't';
 constexpr char kGcPointPrefix = 'g';
-// A GC point that holds keyspaces back, from cluster version 0.5.0 on.
+// A GC point that holds keyspaces back.
 constexpr char kHeldGcPointPrefix = 'h';
 constexpr char kDeletedKeyspacesPrefix = 'k';
 constexpr char kStateFormat = 1;
@@ -25,9 +25,9 @@ constexpr char kTombstoneFormat = 2;
 constexpr char kMergeFormat = 3;
 // A GC point, followed by a state of another format.
 constexpr char kGcPointFormat = 4;
-// The same for erasures, which only clusters of version 0.3.0 have.
+// The same for erasures.
 constexpr char kErasuresFormat = 5;
-// The same for deleted keyspaces, from cluster version 0.5.0 on.
+// The same for deleted keyspaces.
 constexpr char kDeletedKeyspacesFormat = 6;
 
 std::string MetaKey(char prefix, RegionId region_id) {

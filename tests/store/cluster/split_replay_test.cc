@@ -82,7 +82,7 @@ TEST_F(SplitReplayTest, AParentThatIsRemovedReplaysItsSplitFirst) {
   ExpectThatTheChildOutlivesItsParent(self, RemovedNotice{later, PeerId(self)});
 }
 
-// Earlier releases could remove the parent too early, and so leave the child's log for ever.
+// A data directory may have the log of a child whose parent was removed before its replay.
 TEST_F(SplitReplayTest, AMessageCreatesNoPeerOverALogWithoutAState) {
   raftlog::LogChange removal;
   removal.region_id = parent_->region.id();
