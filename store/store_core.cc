@@ -56,8 +56,8 @@ DiskUsage DescribeDisk(multiraft::Host* host, disk::DiskReserve* disk,
 StoreCore::Writes::Writes(const StoreCoreOptions& options, StoreCore& store)
     : limiter(options.writes, store.deps_.clock, store.deps_.metrics),
       queue(&limiter, &store.sharing_, &store.host_, &store.host_.gates(), store.deps_.clock),
-      tables({store.deps_.engine, store.deps_.codec, &store.reports_.cluster_version,
-              store.reads_.pieces(), store.deps_.metrics, options.kv.max_entry_bytes},
+      tables({store.deps_.engine, store.deps_.codec, store.reads_.pieces(), store.deps_.metrics,
+              options.kv.max_entry_bytes},
              options.min_table_bytes) {}
 
 StoreCore::Splits::Splits(const StoreDependencies& deps, multiraft::Replicator* replicator,
@@ -73,19 +73,17 @@ StoreCore::Splits::Splits(const StoreDependencies& deps, multiraft::Replicator* 
 
 StoreCore::Apis::Apis(const KvDependencies& deps, const StoreCoreOptions& options, StoreCore& store)
     : kv(deps, options.kv),
-      groups(deps, options.kv, &store.splits_.groups, &store.reports_.cluster_version),
+      groups(deps, options.kv, &store.splits_.groups),
       pieces(deps, store.reads_.pieces()),
       queries(deps, options.query, &pieces, store.deps_.metrics),
       backups(deps, options.kv,
-              {&pieces, store.reads_.pieces(), &store.txns_.erasure_check(),
-               &store.reports_.cluster_version, store.deps_.metrics,
+              {&pieces, store.reads_.pieces(), &store.txns_.erasure_check(), store.deps_.metrics,
                std::min<uint64_t>(options.in_flight.bytes / 4, 16 * kMiB)}),
       imports(std::make_unique<ImportApi>(
           deps, options.kv,
           ImportApi::Parts{&store.txns_.api(),
                            &store.txns_.scheduler(),
                            &store.index_,
-                           &store.reports_.cluster_version,
                            {store.deps_.temporary_files != nullptr ? store.deps_.temporary_files
                                                                    : store.deps_.files,
                             store.deps_.disk, deps.clock, store.deps_.metrics, options.import_dir,
@@ -136,10 +134,10 @@ StoreCore::StoreCore(const StoreCoreOptions& options, const StoreIdentity& ident
       splits_(deps_, &host_, options),
       expiry_(PartsOfExpiry(options.expiry_interval)),
       reports_{
-          ClusterVersion(),
+          ClusterVersion(options.cluster_version),
           StoreHeartbeat(identity.store_id, &index_, deps_.pd, deps_.clock,
                          DescribeDisk(&host_, deps_.disk, std::move(used_bytes)),
-                         {options.heartbeat_interval, options.pings_pd, deps_.on_removed, &host_}),
+                         {options.heartbeat_interval, deps_.on_removed, &host_}),
           PositionReport({identity.store_id, options.generation}, {.log = deps_.log_engine,
                                                                    .pd = deps_.pd,
                                                                    .clock = deps_.clock,
@@ -155,8 +153,8 @@ StoreCore::StoreCore(const StoreCoreOptions& options, const StoreIdentity& ident
                      .heartbeat = &reports_.heartbeat,
                      .clock = deps_.clock}),
       txns_(PartsOfRequests(nullptr), options.kv,
-            {&index_, deps_.engine, &reports_.cluster_version, deps_.pd, deps_.loop, deps_.pool,
-             deps_.background(), reads_.plans()}),
+            {&index_, deps_.engine, deps_.pd, deps_.loop, deps_.pool, deps_.background(),
+             reads_.plans()}),
       apis_(PartsOfRequests(&txns_.history()), options, *this),
       entrance_(PartsOfEntrance(options)) {
   AddStages();
@@ -268,7 +266,6 @@ SurvivorsApi::Parts StoreCore::PartsOfSurvivors() {
           .pd = deps_.pd,
           .executor = reads_.scans(),
           .fail_stop = deps_.fail_stop,
-          .cluster_version = &reports_.cluster_version,
           .safe_points = &txns_.safe_points()};
 }
 
@@ -278,7 +275,6 @@ ExpirySweeper::Parts StoreCore::PartsOfExpiry(env::Duration interval) {
           .replicator = &host_,
           .pd = deps_.pd,
           .background = deps_.background(),
-          .cluster_version = &reports_.cluster_version,
           .codec = deps_.codec,
           .interval = interval};
 }

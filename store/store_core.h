@@ -11,6 +11,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "common/base/release.h"
 #include "common/base/tunable.h"
 #include "common/config/live_store_options.h"
 #include "common/disk/disk_reserve.h"
@@ -65,6 +66,8 @@ struct StoreCoreOptions {
   multiraft::HostConfig host;
   // The generation of this start, as RegisterStore returned it.
   uint64_t generation = 0;
+  // As PD reported it when the store registered.
+  Release cluster_version = kOldestClusterVersion;
   RegionPeerConfig peer;
   SplitLimits split;
   KvLimits kv;
@@ -80,7 +83,6 @@ struct StoreCoreOptions {
   std::string import_dir = "import";
   Tunable<uint64_t> max_import_bytes = config::LiveStoreOptions().max_import_bytes;
   env::Duration heartbeat_interval = StoreHeartbeatOptions{}.interval;
-  bool pings_pd = false;
   // Between two searches of a region for expired keys, at least.
   env::Duration expiry_interval = ExpirySweeper::kInterval;
 };
@@ -152,7 +154,7 @@ class StoreCore {
   void StopGroups();
 
   const StoreIdentity& identity() const { return identity_; }
-  // Ask it before proposing a kind of log entry that release 0.1.0 does not know.
+  // Ask it before using a feature of common/base/release.h.
   const ClusterVersion& cluster_version() const { return reports_.cluster_version; }
   const CatchUp& catch_up() const { return reports_.sync.catch_up(); }
   RegionIndex& index() { return index_; }

@@ -29,7 +29,6 @@ class Transactions {
     const RegionIndex* index = nullptr;
     // The engine that requests use; garbage collection flushes it.
     engine::KvEngine* engine = nullptr;
-    const ClusterVersion* cluster_version = nullptr;
     pdclient::PdClient* pd = nullptr;
     rpc::EventLoop* loop = nullptr;
     rpc::ChannelPool* pool = nullptr;

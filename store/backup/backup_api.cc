@@ -160,11 +160,9 @@ absl::StatusOr<std::string> BackupApi::FenceCommandFor(const backup::v1::FenceRe
   }
   const backup::v1::Fence present = backup::FenceOf(region.meta());
   ASSIGN_OR_RETURN(bool changes, CheckFenceChange(present, request));
-  if (changes && backup::IsOfMirror(wanted.phase())) {
-    RETURN_IF_ERROR(parts_.version->Check(features::kStandbys, /*may_fail=*/false));
-    if (!region.is_fenced() && ranges != std::vector{region.range()}) {
-      return errors::kInvalidFence.Status("the region also has keys that are not the mirror's");
-    }
+  if (changes && backup::IsOfMirror(wanted.phase()) && !region.is_fenced() &&
+      ranges != std::vector{region.range()}) {
+    return errors::kInvalidFence.Status("the region also has keys that are not the mirror's");
   }
   FenceCommand command{wanted, {}};
   *command.fence.mutable_covered() = present.covered();
@@ -176,7 +174,6 @@ absl::StatusOr<std::string> BackupApi::FenceCommandFor(const backup::v1::FenceRe
   if (command.fence.covered_size() > kMaxCoveredRanges) {
     return absl::UnavailableError("PD has yet to cut the region into keyspaces and arcs");
   }
-  RETURN_IF_ERROR(parts_.version->Check(features::kRestores));
   return EncodeFence(region.version(), command);
 }
 
@@ -200,7 +197,7 @@ void BackupApi::ChangeFenceOf(const RegionViewPtr& view, const backup::v1::Fence
                               backup::v1::FenceResponse* response, Responder done) {
   *response->mutable_fence() = backup::FenceOf(view->region.meta());
   response->set_max_entry_bytes(max_entry_bytes_);
-  if (store_.tables->is_enabled()) response->set_max_table_bytes(parts_.max_table_bytes);
+  response->set_max_table_bytes(parts_.max_table_bytes);
   absl::StatusOr<std::vector<KeyRange>> ranges = RangesOf(*store_.codec, request, view->region);
   if (!ranges.ok()) return Reply(ranges.status(), response, std::move(done));
   absl::StatusOr<std::string> command = FenceCommandFor(request, view->region, *ranges);

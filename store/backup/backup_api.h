@@ -8,7 +8,6 @@
 
 #include "common/metrics/registry.h"
 #include "flotilla/backup.pb.h"
-#include "store/format/cluster_version.h"
 #include "store/kv/piece_reader.h"
 #include "store/resolve/erasure_check.h"
 
@@ -22,7 +21,6 @@ class BackupApi {
     // For the rows of restores.
     ReadExecutor* executor = nullptr;
     ErasureCheck* erasure_check = nullptr;
-    const ClusterVersion* version = nullptr;
     metrics::Registry* metrics = nullptr;
     // Of the rows in one request. They exist about four times while they become a table.
     uint64_t max_table_bytes = 0;

@@ -124,7 +124,6 @@ void ExpirySweeper::LookForWork(env::Instant now) {
   if (now < next_look_) return;
   next_look_ = now + std::min(kSearchInterval, parts_.interval);
   flusher_.MaybeFlush(*parts_.engine, now);
-  if (!parts_.cluster_version->Has(features::kExpirySweeps)) return;
   for (const RegionViewPtr& view : parts_.index->All()) {
     if (IsDue(*view)) due_.push_back(view->region.id());
   }

@@ -23,7 +23,6 @@
 #include "common/engine/kv_engine.h"
 #include "common/multiraft/proposal.h"
 #include "common/pdclient/pd_client.h"
-#include "store/format/cluster_version.h"
 #include "store/format/key_codec.h"
 #include "store/range/paced_stage.h"
 #include "store/region/region_index.h"
@@ -47,7 +46,6 @@ class ExpirySweeper final : public PacedStage {
     multiraft::Replicator* replicator = nullptr;
     pdclient::PdClient* pd = nullptr;
     Background background;
-    const ClusterVersion* cluster_version = nullptr;
     const KeyCodec* codec = nullptr;
     // Between two sweeps of a region, at least.
     env::Duration interval = kInterval;

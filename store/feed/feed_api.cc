@@ -58,8 +58,6 @@ void FeedApi::AddMethods(Methods& methods) {
 }
 
 absl::Status FeedApi::Prepare(const feed::v1::ReadRequest& request, TxnRead& read) const {
-  // Older stores delete ranges without a record.
-  RETURN_IF_ERROR(parts_.cluster_version->Check(features::kFeeds));
   const kvrpcpb::Context& context = request.context();
   if (request.after() > request.version() || request.version() == txn::kMaxTimestamp ||
       context.isolation_level() != kvrpcpb::SI ||

@@ -33,7 +33,6 @@ class FeedApi final : public env::Stage {
   struct Parts {
     TxnApi* txn = nullptr;
     const RegionIndex* index = nullptr;
-    const ClusterVersion* cluster_version = nullptr;
     const SafePoints* safe_points = nullptr;
     metrics::Registry* metrics = nullptr;
     std::function<txn::Timestamp(const RegionView&)> safe_ts;

@@ -92,9 +92,9 @@ void WriteCommand::Delete(engine::ColumnFamily cf, std::string_view key) {
   PutLengthPrefixed(command_, key);
 }
 
-void WriteCommand::DeleteRange(const KeyRange& engine_range, engine::ColumnFamily cf) {
+void WriteCommand::DeleteRange(const KeyRange& engine_range) {
   CHECK(!engine_range.IsEmpty());
-  command_.push_back(OperationByte(cf, WriteKind::kDeleteRange));
+  command_.push_back(OperationByte(engine::ColumnFamily::kDefault, WriteKind::kDeleteRange));
   PutLengthPrefixed(command_, engine_range.start);
   PutLengthPrefixed(command_, engine_range.end);
 }

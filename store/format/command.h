@@ -26,16 +26,12 @@ enum class CommandKind : uint8_t {
   kSplit = 3,
   kComputeHash = 4,
   kMerge = 5,
-  // Only where the cluster's version is 0.2.0 or later.
   kRemoveExpired = 6,
   kCollect = 7,
   kGroupSwap = 8,
-  // Only where it is 0.3.0 or later.
   kFence = 9,
   kErase = 10,
-  // Only where it is 0.4.0 or later.
   kIngest = 11,
-  // Only where it is 0.5.0 or later.
   kPurge = 12,
   kRecordLoss = 13,
 };
@@ -63,8 +59,7 @@ class WriteCommand {
                        uint64_t expire_at_ms);
   std::string_view Delete(const KeyCodec& codec, std::string_view key);
   // REQUIRES: the engine range is not empty.
-  void DeleteRange(const KeyRange& engine_range,
-                   engine::ColumnFamily cf = engine::ColumnFamily::kDefault);
+  void DeleteRange(const KeyRange& engine_range);
 
   // Operations on engine keys and stored values, in any column family.
   void Put(engine::ColumnFamily cf, std::string_view key, std::string_view value);
@@ -79,7 +74,8 @@ class WriteCommand {
   std::string command_;
 };
 
-// One operation of a kWrite, pointing into the command.
+// One operation of a kWrite, pointing into the command. Stored entries may have a kDeleteRange in
+// any column family.
 struct WriteOperation {
   WriteKind kind = WriteKind::kPut;
   engine::ColumnFamily cf = engine::ColumnFamily::kDefault;

@@ -48,7 +48,7 @@ bool GarbageCollection::Follow(const gc::v1::Orders& orders) {
   // The collect point follows soon after the end of a round.
   const bool had_round = std::exchange(orders_, orders).round_point() != 0;
   readers_->SetTime(orders.now(), orders.wants_keyspaces());
-  if (orders.lock_grace_ms() != 0) safe_points_->set_lock_grace_ms(orders.lock_grace_ms());
+  safe_points_->set_lock_grace_ms(orders.lock_grace_ms());
   safe_points_->RaiseTxn(JustBefore({orders.txn_safe_point(), orders.txn_holds()}));
   const bool is_behind = orders.collect_point() > collector_.collected() + 1;
   if (is_behind) {

@@ -4,11 +4,8 @@
 #include <optional>
 #include <utility>
 
-#include "common/base/history_keyspace.h"
 #include "common/base/log.h"
-#include "store/format/command.h"
 #include "store/format/key_codec.h"
-#include "store/operation/erase.h"
 #include "store/operation/fence.h"
 #include "store/operation/purge.h"
 #include "store/region/region_storage.h"
@@ -24,8 +21,7 @@ constexpr env::Duration kBusyInterval = std::chrono::seconds(1);
 void PdSync::Poll() {
   const keyspace::v1::DeletedKeyspaces deleted = parts_.codec->deleted_keyspaces().Get();
   // Each time: a write that was let in before the deletion may still come.
-  // The list may come from the disk or the log, but the kind of entry depends on PD's version.
-  const bool is_clean = (has_answer_ || deleted.ranges().empty()) && Purge(deleted);
+  const bool is_clean = Purge(deleted);
   if (is_clean) purged_version_ = deleted.version();
   if (!is_clean || !catch_up_.is_done()) PollWithin(kBusyInterval);
   Ask(deleted.version());
@@ -48,13 +44,11 @@ bool PdSync::PurgeRange(const KeyRange& keys) {
   for (const RegionViewPtr& view : parts_.index->Overlapping(keys)) {
     const KeyRange range = view->region.Clip(keys);
     multiraft::Proposal proposal;
-    proposal.command = LiftingOf(view->region, keys);
     // A purge goes first, so that no replica shows the half-written rows behind a fence.
-    const bool may_delete =
-        proposal.command.empty() || parts_.cluster_version->Has(features::kPurges);
-    if (may_delete && !range.IsEmpty() && HoldsData(parts_.engine, range)) {
-      proposal.command = DeletionOf(view->region, range);
-    }
+    proposal.command =
+        !range.IsEmpty() && HoldsData(parts_.engine, range)
+            ? EncodePurge(view->region.version(), {parts_.codec->deleted_keyspaces().Get(), range})
+            : LiftingOf(view->region, keys);
     if (proposal.command.empty()) continue;
     is_clean = false;
     proposal.deadline = parts_.clock->Now() + multiraft::kOwnProposalTimeout;
@@ -64,30 +58,6 @@ bool PdSync::PurgeRange(const KeyRange& keys) {
     parts_.replicator->Propose(view->region.id(), std::move(proposal));
   }
   return is_clean;
-}
-
-std::string PdSync::DeletionOf(const Region& region, const KeyRange& range) const {
-  if (parts_.cluster_version->Has(features::kPurges)) {
-    return EncodePurge(region.version(), {parts_.codec->deleted_keyspaces().Get(), range});
-  }
-  const bool has_txn_keys = parts_.codec->MayHoldTxnKeys(range);
-  // A replica whose store has yet to learn of the deletion must refuse older snapshots.
-  if (has_txn_keys && parts_.cluster_version->Has(features::kFeeds)) {
-    // Such a replica serves snapshots until it applies this, and PD's clock may be ahead of ours.
-    constexpr uint64_t kLead = uint64_t{30'000} << pdclient::kTimestampLogicalBits;
-    const auto own = static_cast<uint64_t>(parts_.clock->WallMillis())
-                     << pdclient::kTimestampLogicalBits;
-    const uint64_t timestamp = std::max(own, pd_time_) + kLead;
-    return EncodeErase(region.version(), {{Erasure::Kind::kDestroyed, timestamp, range}});
-  }
-  WriteCommand command(region.version(), 2 * kMaxKeyBytes);
-  // In one entry, so that no reader finds a commit record without its value.
-  for (const engine::ColumnFamily cf : engine::kDataColumnFamilies) {
-    if (cf == engine::ColumnFamily::kDefault || has_txn_keys || IsRawKeyWithHistory(range.start)) {
-      command.DeleteRange(range, cf);
-    }
-  }
-  return std::move(command).Take();
 }
 
 void PdSync::Ask(uint64_t refused_version) {
@@ -121,15 +91,10 @@ void PdSync::FollowVersion(const std::string& text) {
 }
 
 void PdSync::Follow(const absl::StatusOr<registry::v1::SyncResponse>& answer) {
-  // An older PD does not report which regions lag.
-  if (absl::IsUnimplemented(answer.status())) catch_up_.OnReport(polled_at(), {});
   if (!answer.ok()) return;
   const auto& lagging = answer->lagging_regions();
   catch_up_.OnReport(polled_at(), {lagging.data(), static_cast<size_t>(lagging.size())});
-  has_answer_ = true;
   FollowVersion(answer->cluster_version());
-  if (!parts_.cluster_version->IsKnown()) PollWithin(kBusyInterval);
-  pd_time_ = std::max(pd_time_, answer->gc().now());
   if (answer->has_deleted()) {
     LOG_INFO("store {}: refusing requests for deleted keyspaces, as of version {} of their list",
              parts_.store_id, answer->deleted().version());

@@ -79,14 +79,10 @@ class PdSync final : public PdPoller {
   // False: this store holds keys of deleted keyspaces.
   bool Purge(const keyspace::v1::DeletedKeyspaces& deleted);
   bool PurgeRange(const KeyRange& keys);
-  std::string DeletionOf(const Region& region, const KeyRange& range) const;
 
   const Parts parts_;
   CatchUp catch_up_;
   uint64_t purged_version_ = 0;
-  bool has_answer_ = false;
-  // The timestamp of the last response.
-  uint64_t pd_time_ = 0;
 };
 
 }  // namespace flotilla::store

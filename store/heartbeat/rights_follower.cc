@@ -16,9 +16,7 @@ void RightsFollower::Ask(pdclient::PdClient& pd, pdclient::StatusCallback done) 
        done = std::move(done)](absl::StatusOr<auth::v1::FollowResponse> response) mutable {
         if (response.ok() && response->has_state())
           directory->Set(std::move(*response->mutable_state()));
-        // An older PD has no users.
-        std::move(done)(absl::IsUnimplemented(response.status()) ? absl::OkStatus()
-                                                                 : response.status());
+        std::move(done)(response.status());
       });
 }
 

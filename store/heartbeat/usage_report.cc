@@ -28,16 +28,14 @@ void UsageReport::FetchQuotas(pdclient::PdClient& pd, pdclient::StatusCallback d
       kReportMethod, std::move(request),
       [this, done = std::move(done)](const absl::StatusOr<ReportResponse>& answer) mutable {
         if (answer.ok()) Follow(*answer);
-        // An older PD has no quotas.
-        std::move(done)(absl::IsUnimplemented(answer.status()) ? absl::OkStatus()
-                                                               : answer.status());
+        std::move(done)(answer.status());
       });
 }
 
 void UsageReport::OnReported(int sent_entries, const absl::StatusOr<ReportResponse>& answer) {
   AuditBuffer& audit = parts_.tenants->audit();
-  if (answer.ok() || absl::IsUnimplemented(answer.status())) audit.Confirm(sent_entries);
   if (!answer.ok()) return parts_.tenants->SetLimits(without_pd_);
+  audit.Confirm(sent_entries);
   Follow(*answer);
   if (audit.bytes() > AuditBuffer::kMaxReportBytes) PollWithin(env::Duration::zero());
 }
@@ -81,7 +79,7 @@ void UsageReport::Poll() {
 void UsageReport::Follow(const ReportResponse& answer) {
   Accounts& accounts = parts_.tenants->accounts();
   for (const auto& [id, name] : answer.names()) accounts.SetName(id, name);
-  if (answer.quotas_hash() == 0 || answer.quotas_hash() != known_.quotas_hash()) known_ = answer;
+  if (answer.quotas_hash() != known_.quotas_hash()) known_ = answer;
   const int updated = std::min({known_.allowances_size(), answer.requests_per_second_size(),
                                 answer.bytes_size(), answer.unmeasured_bytes_size()});
   for (int i = 0; i < updated; ++i) {

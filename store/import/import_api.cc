@@ -214,7 +214,6 @@ void ImportApi::Begin(const kvrpcpb::Context& context, std::vector<const SSTMeta
 
 absl::Status ImportApi::ClaimSpools(Ingestion& ingestion) {
   RETURN_IF_ERROR(store_.codec->CheckTxnContext(*ingestion.context));
-  RETURN_IF_ERROR(parts_.cluster_version->Check(features::kImports, /*may_fail=*/false));
   ASSIGN_OR_RETURN(const RegionViewPtr view,
                    store_.reader->Admit(*ingestion.context, Access::kWrite));
   const Region& region = view->region;
@@ -248,14 +247,12 @@ absl::StatusOr<uint64_t> ImportApi::ReadPieces(Ingestion& ingestion) {
   constexpr int kMaxPieces = 16;
   constexpr uint64_t kBytesOfAllIngestions = 16 << 20;
   Spool& spool = *ingestion.spools[ingestion.next];
-  const bool joins =
-      ingestion.joins_pieces && store_.tables != nullptr && store_.tables->is_enabled();
   const uint64_t enough =
       std::min(kBytesOfAllIngestions / static_cast<uint64_t>(ingestions_.load()),
                limits_.max_entry_bytes / 3);
   ASSIGN_OR_RETURN(uint64_t behind, spools_.ReadPiece(spool, spool.ingested, ingestion.piece));
   std::string next;
-  for (int i = 1; joins && i < kMaxPieces && behind < spool.bytes; ++i) {
+  for (int i = 1; ingestion.joins_pieces && i < kMaxPieces && behind < spool.bytes; ++i) {
     ASSIGN_OR_RETURN(const uint64_t end, spools_.ReadPiece(spool, behind, next));
     if (ingestion.piece.size() + next.size() > enough) break;
     ingestion.piece += next;

@@ -32,7 +32,6 @@ class ImportApi final : public env::Stage {
     const TxnApi* txn = nullptr;
     TxnScheduler* scheduler = nullptr;
     const RegionIndex* index = nullptr;
-    const ClusterVersion* cluster_version = nullptr;
     Spools::Parts spools;
   };
   ImportApi(const KvDependencies& store, const KvLimits& limits, const Parts& parts);

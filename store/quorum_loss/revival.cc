@@ -69,9 +69,8 @@ class Forcing {
 };
 
 // Either step may be the last, because the log may itself remove the lost stores. So both end with
-// this entry, which every leader applies before it serves a read.
+// this entry, which every leader applies before it serves a read. It commits the whole log.
 void AppendLoss(const RevivalOrder& order, Term term, Index last, raftlog::LogChange& change) {
-  if (order.lost_at == 0) return;
   multiraft::CommandFrameBuilder frame;
   frame.Add(EncodeRecordLoss(order.range, order.lost_at));
   change.entries.push_back({term, last + 1, raft::EntryType::kNormal, Bytes(frame.Take())});
@@ -131,10 +130,6 @@ absl::StatusOr<raftlog::LogChange> NextLogChange(const RevivalOrder& order,
                                                         data.applied.index, state.last.index));
     if (removal.has_value()) {
       change.entries.push_back({.term = later, .index = *removal, .data = {}});
-      change.hard_state = {later, order.peer_id, *removal};
-    } else {
-      change.hard_state = state.hard_state;
-      change.hard_state->commit = state.last.index;
     }
     AppendLoss(order, later, removal.value_or(state.last.index), change);
     return change;
@@ -146,7 +141,6 @@ absl::StatusOr<raftlog::LogChange> NextLogChange(const RevivalOrder& order,
     change.entries.push_back(
         {later, index, raft::EntryType::kConfChange, raft::EncodeConfChange(forced)});
   }
-  change.hard_state = {later, order.peer_id, index};
   AppendLoss(order, later, index, change);
   return change;
 }

@@ -38,8 +38,7 @@ struct RevivalOrder {
   Term known_term;
   // The part of the region's range that it keeps. Newer regions have the rest.
   KeyRange range;
-  // Feeds and snapshots from before this timestamp fail. 0: the cluster version is too old for
-  // that.
+  // Feeds and snapshots from before this timestamp fail.
   uint64_t lost_at = 0;
 };
 

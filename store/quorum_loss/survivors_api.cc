@@ -152,18 +152,10 @@ void SurvivorsApi::Revive(const proto::ReviveRequest& request, proto::ReviveResp
       });
 }
 
-void SurvivorsApi::DateLoss(pdclient::Callback<uint64_t> done) const {
-  const ClusterVersion& version = *parts_.cluster_version;
-  if (version.Has(features::kLossRecords)) return parts_.pd->GetTimestamps(1, std::move(done));
-  if (version.IsKnown()) return std::move(done)(uint64_t{0});
-  std::move(done)(absl::UnavailableError(
-      "the store has yet to get the cluster version from PD; repeat the command in 10 s"));
-}
-
 void SurvivorsApi::ReviveAll(const proto::ReviveRequest& request, const std::set<StoreId>& lost,
                              proto::ReviveResponse* response, rpc::Done done) {
-  DateLoss([this, &request, lost, response,
-            done = std::move(done)](const absl::StatusOr<uint64_t>& lost_at) mutable {
+  parts_.pd->GetTimestamps(1, [this, &request, lost, response, done = std::move(done)](
+                                  const absl::StatusOr<uint64_t>& lost_at) mutable {
     if (!lost_at.ok()) return std::move(done)(lost_at.status());
     const auto gathering = std::make_shared<Gathering>(std::move(done));
     for (const proto::Revival& revival : request.revivals()) {
@@ -259,8 +251,8 @@ void SurvivorsApi::CreateEmpty(const proto::CreateEmptyRequest& request,
         "the region must have a range and exactly one peer, on this store");
   }
   if (!status.ok()) return std::move(done)(std::move(status));
-  DateLoss([this, &region,
-            done = std::move(done)](const absl::StatusOr<uint64_t>& lost_at) mutable {
+  parts_.pd->GetTimestamps(1, [this, &region, done = std::move(done)](
+                                  const absl::StatusOr<uint64_t>& lost_at) mutable {
     if (!lost_at.ok()) return std::move(done)(lost_at.status());
     auto start = [this, &region, at = *lost_at, done = std::move(done)](absl::Status turn) mutable {
       std::move(done)(turn.ok() ? StartEmpty(region, at) : std::move(turn));
@@ -281,10 +273,8 @@ absl::Status SurvivorsApi::StartEmpty(const metapb::Region& meta, uint64_t lost_
   const metapb::Peer& self = meta.peers(0);
   const auto batch = parts_.engine->NewBatch();
   DeleteData(*batch, region.range());
-  if (lost_at != 0) {
-    Erase(*batch, *parts_.engine, {{Erasure::Kind::kUnknown, lost_at, region.range()}},
-          parts_.safe_points);
-  }
+  Erase(*batch, *parts_.engine, {{Erasure::Kind::kUnknown, lost_at, region.range()}},
+        parts_.safe_points);
   PutRegionState(*batch, StateOf(region, PeerId(self.id())));
   PutApplied(*batch, region.id(), kInitialPosition);
   absl::Status status = parts_.engine->Write(*batch);

@@ -18,7 +18,6 @@
 #include "common/raftlog/log_engine.h"
 #include "common/rpc/method_binder.h"
 #include "flotilla/recovery.pb.h"
-#include "store/format/cluster_version.h"
 #include "store/format/safe_points.h"
 #include "store/peer/region_manager.h"
 #include "store/quorum_loss/revival.h"
@@ -43,7 +42,6 @@ class SurvivorsApi {
     // For what may take long.
     ReadExecutor* executor = nullptr;
     env::FailStop* fail_stop = nullptr;
-    const ClusterVersion* cluster_version = nullptr;
     SafePoints* safe_points = nullptr;
   };
   explicit SurvivorsApi(const Parts& parts) : parts_(parts) {}
@@ -62,8 +60,6 @@ class SurvivorsApi {
 
   absl::Status CheckCluster(uint64_t cluster_id) const;
   recovery::v1::Replica Describe(const RegionView& view, const raft::RawNode& node) const;
-  // Fetches a value for RevivalOrder::lost_at.
-  void DateLoss(pdclient::Callback<uint64_t> done) const;
   void ReviveAll(const recovery::v1::ReviveRequest& request, const std::set<StoreId>& lost,
                  recovery::v1::ReviveResponse* response, rpc::Done done);
   // May the replica be revived, as far as can be seen without looking at its log?

@@ -167,15 +167,12 @@ void ErasureCheck::AskStores(const JobPtr& job) {
 
 void ErasureCheck::OnAllAsked(const JobPtr& job) {
   bool is_complete = job->found.size() == job->stores.size();
-  // A store of release 0.3.0 never responds, and deletions must go on during an upgrade.
-  bool has_old_store = false;
   uint64_t led = 0;
   for (const auto& found : job->found) {
     is_complete &= found.ok() && !found->is_new();
-    has_old_store |= absl::IsUnimplemented(found.status());
     if (found.ok()) led += found->led_ranges();
   }
-  if ((is_complete && !job->has_new_version) || has_old_store ||
+  if ((is_complete && !job->has_new_version) ||
       led == ChecksumOf(ReachOfTransactions(*store_.codec, job->span().start))) {
     return Post(job, &ErasureCheck::CheckOutside);
   }

@@ -165,7 +165,7 @@ bool ResolvedTimestamps::RunOnce() {
       return parts_.index->Find(entry.first) == nullptr;
     });
   }
-  if (awaits_timestamp_ || !parts_.cluster_version->Has(features::kTransactions)) return false;
+  if (awaits_timestamp_) return false;
   if (LedRegions().empty()) {
     candidates_.clear();
     for (metrics::Gauge* gauge : {&locks_, &oldest_lock_seconds_, &lag_seconds_}) gauge->Set(0);

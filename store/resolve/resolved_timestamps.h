@@ -33,7 +33,6 @@
 #include "store/concurrency/lock_waits.h"
 #include "store/concurrency/read_guard.h"
 #include "store/concurrency/snapshot_readers.h"
-#include "store/format/cluster_version.h"
 #include "store/format/safe_points.h"
 #include "store/region/region_index.h"
 #include "store/resolve/lock_resolver.h"
@@ -52,7 +51,6 @@ class ResolvedTimestamps final : public env::Stage {
     const engine::KvEngine* engine = nullptr;
     const KeyCodec* codec = nullptr;
     const env::Clock* clock = nullptr;
-    const ClusterVersion* cluster_version = nullptr;
     const SafePoints* safe_points = nullptr;
     ReadGuard* guard = nullptr;
     StoreCaller* caller = nullptr;

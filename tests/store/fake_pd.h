@@ -10,6 +10,7 @@
 #include <string>
 #include <string_view>
 
+#include "common/base/release.h"
 #include "common/pdclient/pd_client.h"
 
 namespace flotilla::store {
@@ -43,10 +44,9 @@ class FakePd : public pdclient::PdClient {
   keyspace::v1::DeletedKeyspaces deleted_keyspaces;
   // The configs of the keyspaces that exist, by id.
   std::map<uint32_t, std::map<std::string, std::string>> keyspaces;
-  // Empty: 0.1.0.
   // 0: it has no timestamps.
   pdclient::Timestamp timestamp = 0;
-  std::string cluster_version = "0.2.0";
+  std::string cluster_version = kOldestClusterVersion.ToString();
   registry::v1::SyncRequest keyspace_sync;      // The last one.
   pdpb::SplitReason split_reason = pdpb::SIZE;  // The last one.
   std::map<uint64_t, metapb::Store> stores;

@@ -69,7 +69,7 @@ SimStore::SimStore(const Parts& parts, const StoreClusterOptions& options)
                                .splitter = splitter_.get(),
                                .slow_score = [host = host_.get()] { return host->SlowScore(); }};
   api_ = std::make_unique<KvApi>(of_apis, KvLimits{});
-  group_api_ = std::make_unique<GroupApi>(of_apis, KvLimits{}, &groups_, &version_);
+  group_api_ = std::make_unique<GroupApi>(of_apis, KvLimits{}, &groups_);
   manager_->Connect(host_.get(), split_checker_.get(), /*load=*/nullptr);
   Recover(parts);
 }

@@ -184,7 +184,6 @@ class SimStore {
   std::unique_ptr<LocalReader> reader_;
   std::unique_ptr<rpc::InFlight> in_flight_;
   std::unique_ptr<ReadLane> reads_;
-  const ClusterVersion version_{kRelease0_2};
   KeyGroups groups_;
   std::unique_ptr<PdRegionSplitter> splitter_;
   std::unique_ptr<SplitChecker> split_checker_;

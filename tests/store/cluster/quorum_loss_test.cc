@@ -65,8 +65,7 @@ class QuorumLossTest : public ::testing::Test {
                       .host = &cluster().store(store).host(),
                       .manager = &cluster().store(store).manager(),
                       .pd = &cluster().pd(),
-                      .executor = &executor_,
-                      .cluster_version = version_.get()});
+                      .executor = &executor_});
     cluster().pd().timestamp = kRecoveredAt;
     std::optional<absl::Status> status;
     (api.*method)(request, response, [&](absl::Status result) { status = std::move(result); });
@@ -141,8 +140,6 @@ class QuorumLossTest : public ::testing::Test {
   }
 
   static constexpr uint64_t kRecoveredAt = 1000;
-  std::unique_ptr<ClusterVersion> version_ =
-      std::make_unique<ClusterVersion>(features::kLossRecords.release);
   std::set<uint64_t> lost_;
   uint64_t asked_cluster_ = 7;
 
@@ -186,18 +183,6 @@ TEST_F(QuorumLossTest, ACrashBetweenAnyTwoStepsIsTakenUp) {
   }
   ReviveAll(1);
   EXPECT_EQ(cluster().Get("k"), "v");
-}
-
-TEST_F(QuorumLossTest, TheRecordOfTheLossWaitsForTheClusterVersion) {
-  ASSERT_TRUE(cluster().Put("k", "v"));
-  Lose(2);
-  Lose(3);
-  version_ = std::make_unique<ClusterVersion>();
-  EXPECT_THAT(Revive(1, Survey(1).at(0)), HasSubstr("yet to get the cluster version"));
-  version_->Raise(kRelease0_4);
-  ReviveAll(1);
-  EXPECT_TRUE(cluster().Put("k", "after"));
-  EXPECT_FALSE(HasRecordOfLoss(1));
 }
 
 TEST_F(QuorumLossTest, NothingIsForcedWhereNothingHasTo) {

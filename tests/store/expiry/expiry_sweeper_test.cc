@@ -32,8 +32,7 @@ class PdWithTime final : public FakePd {
 
 class ExpirySweeperTest : public ::testing::Test {
  protected:
-  explicit ExpirySweeperTest(Release cluster = kRelease0_2, ApiVersion api = ApiVersion::kV1)
-      : region_(api), version_(cluster) {}
+  explicit ExpirySweeperTest(ApiVersion api = ApiVersion::kV1) : region_(api) {}
 
   // `ttl` 0: for ever.
   void Put(int first, int last, seconds ttl) {
@@ -75,13 +74,11 @@ class ExpirySweeperTest : public ::testing::Test {
 
   DirectRegion region_;
   PdWithTime pd_{&region_.clock};
-  ClusterVersion version_;
   ExpirySweeper sweeper_{{.index = &region_.index,
                           .engine = &region_.engine,
                           .replicator = &region_.replicator,
                           .pd = &pd_,
                           .background = {&region_.clock, &region_.metrics},
-                          .cluster_version = &version_,
                           .codec = region_.codec.get()}};
 };
 
@@ -133,20 +130,6 @@ TEST_F(ExpirySweeperTest, ReadsARegionWithoutExpiringKeysOnce) {
   EXPECT_EQ(Read(), read);
 }
 
-class ExpirySweeperUpgradeTest : public ExpirySweeperTest {
- protected:
-  ExpirySweeperUpgradeTest() : ExpirySweeperTest(kRelease0_1) {}
-};
-
-TEST_F(ExpirySweeperUpgradeTest, ProposesNothingThatAnOldStoreDoesNotKnow) {
-  Put(0, 1000, seconds(1));
-  Run(seconds(100));
-  EXPECT_EQ(region_.replicator.proposals, 0);
-  version_.Raise(kRelease0_2);
-  Run(seconds(20));
-  EXPECT_EQ(region_.replicator.proposals, 1);
-}
-
 TEST_F(ExpirySweeperTest, TriesAgainWhatFailed) {
   Put(0, 1000, seconds(1));
   region_.clock.Advance(seconds(10));
@@ -182,7 +165,7 @@ TEST_F(ExpirySweeperTest, LeavesRegionsToTheirLeaders) {
 
 class MixedKeysSweeperTest : public ExpirySweeperTest {
  protected:
-  MixedKeysSweeperTest() : ExpirySweeperTest(kRelease0_2, ApiVersion::kV2) {}
+  MixedKeysSweeperTest() : ExpirySweeperTest(ApiVersion::kV2) {}
 
   void Apply(const std::string& key, const std::string& stored) {
     WriteCommand command(3, 0);

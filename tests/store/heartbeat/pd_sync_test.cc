@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "store/format/key_codec.h"
+#include "store/region/region_storage.h"
 #include "tests/store/fake_pd.h"
 #include "tests/store/kv/direct_region.h"
 
@@ -20,6 +21,7 @@ class PdSyncTest : public ::testing::Test {
   kvrpcpb::RawPutResponse Put(const std::string& key) {
     kvrpcpb::RawPutRequest request;
     region_.FillContext(request.mutable_context());
+    request.mutable_context()->mutable_region_epoch()->set_version(region_.view().region.version());
     request.set_key(key);
     request.set_value("v");
     kvrpcpb::RawPutResponse response;
@@ -43,7 +45,21 @@ class PdSyncTest : public ::testing::Test {
       region_.clock.Advance(std::chrono::seconds(1));
       region_.published->lease.Extend(Term(6), region_.clock.Now() + std::chrono::seconds(1));
       sync_->RunOnce();
+      PublishVersion();
     }
+  }
+  // A purge raises the region's version. In a store, the peer then publishes a new view.
+  void PublishVersion() {
+    const RegionId id(DirectRegion::kRegion);
+    const auto state = LoadRegionState(region_.engine, id).value();
+    if (!state.has_value()) return;
+    const auto view = std::make_shared<const RegionView>(
+        RegionView{Region(state->region), region_.view().self, region_.published});
+    region_.index.Put({view});
+    region_.peer = std::make_unique<RegionPeer>(
+        PeerIdentity{id, PeerId(DirectRegion::kPeer), StoreId(DirectRegion::kStore)}, view,
+        region_.published, region_.of_peer);
+    region_.replicator.peer = region_.peer.get();
   }
   void Start() {
     sync_.emplace(PdSync::Parts{.store_id = StoreId(DirectRegion::kStore),
@@ -152,19 +168,17 @@ TEST_F(PdSyncTest, KeysThatCannotBeReadAreNotReportedAsPurged) {
   EXPECT_EQ(pd_.keyspace_sync.purged_version(), 0u);
 }
 
-TEST_F(PdSyncTest, NewLogEntriesAreAllowedOnceTheClustersVersionIsRaised) {
-  pd_.cluster_version = "";
+TEST_F(PdSyncTest, TheClusterVersionFollowsPdAndNeverFalls) {
   Start();
   RunFor(2 * PdSync::kInterval);
-  EXPECT_FALSE(version_.Has(features::kTransactions));
-  pd_.cluster_version = "0.2.0";
+  EXPECT_EQ(version_.Get(), kOldestClusterVersion);
+  pd_.cluster_version = "7.1.0";
   RunFor(2 * PdSync::kInterval);
-  EXPECT_TRUE(version_.Has(features::kTransactions));
-  EXPECT_FALSE(version_.Has(features::kFeeds));
+  EXPECT_EQ(version_.Get(), Release(7, 1, 0));
   // As after a PD that was recovered from older data.
-  pd_.cluster_version = "";
+  pd_.cluster_version = kOldestClusterVersion.ToString();
   RunFor(2 * PdSync::kInterval);
-  EXPECT_TRUE(version_.Has(features::kTransactions)) << "entries of that release may be in the log";
+  EXPECT_EQ(version_.Get(), Release(7, 1, 0)) << "entries of that release may be in the log";
 }
 
 TEST_F(PdSyncTest, WithoutKeyspacesNoKeyIsTakenForOne) {

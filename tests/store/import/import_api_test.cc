@@ -44,9 +44,8 @@ TEST_F(ImportTest, ASnapshotThatWasReadDoesNotChange) {
 }
 
 TEST_F(ImportTest, AFeedThatHasPassedTheCommitTsGetsThePairs) {
-  const ClusterVersion version(kRelease0_3);
   FeedApi feeds(region_.dependencies,
-                {&txns_.api, &region_.index, &version, &txns_.safe_points, &region_.metrics, {}});
+                {&txns_.api, &region_.index, &txns_.safe_points, &region_.metrics, {}});
   const txn::Timestamp commit_ts = Now();
   feed::v1::ReadRequest request;
   request.set_transactional(true);
@@ -145,7 +144,6 @@ TEST_F(ImportTest, ManySmallPairsWithOldVersionsFitIntoEntries) {
 }
 
 TEST_F(ImportTest, PiecesAreJoinedIntoTablesWhereNoKeysAre) {
-  txns_.version.Raise(kRelease0_4);
   Pairs pairs;
   // With their older versions, joined pieces of these are too large for an entry.
   for (int i = 0; i < 9000; ++i) pairs["k" + std::to_string(i)] = std::string(255, 'v');

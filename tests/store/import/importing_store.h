@@ -47,7 +47,6 @@ class ImportTest : public ::testing::Test {
         ImportApi::Parts{&txns_.api,
                          &txns_.scheduler,
                          &region_.index,
-                         &txns_.version,
                          {&region_.files, &region_.reserve, &region_.clock, &region_.metrics,
                           "import", kQuota}});
   }

@@ -6,8 +6,10 @@
 #include <utility>
 #include <vector>
 
+#include "common/multiraft/command_frame.h"
 #include "common/raft/membership.h"
 #include "store/operation/conf_change.h"
+#include "store/operation/erase.h"
 #include "tests/memory/memory_log_engine.h"
 
 namespace flotilla::store {
@@ -36,13 +38,16 @@ metapb::Region RegionWith(const std::vector<metapb::Peer>& peers) {
   return region;
 }
 
+constexpr uint64_t kLostAt = 1000;
+
 RevivalOrder MakeOrder(uint64_t store, std::set<StoreId> lost) {
   return {.region_id = kRevived,
           .peer_id = PeerId(10 + store),
           .lost = std::move(lost),
           .known_epoch = {20, 7},
           .known_term = Term(9),
-          .range = {"", "m"}};
+          .range = {"", "m"},
+          .lost_at = kLostAt};
 }
 
 // What the region, and the Raft configuration with it, becomes by the changes; both must fit.
@@ -141,6 +146,9 @@ class NextLogChangeTest : public ::testing::Test {
         {Term(6), Index(applied)}};
     const auto change = NextLogChange(MakeOrder(1, {StoreId(2), StoreId(3)}), data, log_);
     EXPECT_TRUE(change.ok()) << change.status();
+    multiraft::CommandFrameBuilder loss;
+    loss.Add(EncodeRecordLoss({"", "m"}, kLostAt));
+    EXPECT_EQ(change->entries.back().data.view(), loss.Take()) << "each step may be the last";
     return *change;
   }
 
@@ -151,17 +159,18 @@ class NextLogChangeTest : public ::testing::Test {
 TEST_F(NextLogChangeTest, FirstAllOfTheLogIsCommitted) {
   for (int i = 0; i < 3; ++i) Append(raft::EntryType::kNormal, Bytes(std::string("x")));
   const raftlog::LogChange change = Next(6);
-  EXPECT_TRUE(change.entries.empty());
-  EXPECT_EQ(change.hard_state, (raft::HardState{Term(6), PeerId(12), Index(8)}));
+  ASSERT_EQ(change.entries.size(), 1u);
+  EXPECT_EQ(change.entries[0].index, Index(9));
+  EXPECT_EQ(change.hard_state, (raft::HardState{change.entries[0].term, PeerId(11), Index(9)}));
 }
 
 TEST_F(NextLogChangeTest, ThenTheMembersAreForced) {
   Append(raft::EntryType::kNormal, Bytes(std::string("x")));
   const raftlog::LogChange change = Next(6);
-  ASSERT_EQ(change.entries.size(), 2u);
+  ASSERT_EQ(change.entries.size(), 3u);
   EXPECT_EQ(change.entries[0].index, Index(7));
   EXPECT_GT(change.entries[0].term, Term(9)) << "what the lost ones may have told";
-  EXPECT_EQ(change.hard_state->commit, Index(8));
+  EXPECT_EQ(change.hard_state->commit, Index(9));
   EXPECT_EQ(change.hard_state->term, change.entries[1].term);
   EXPECT_EQ(change.hard_state->vote, PeerId(11));
 }
@@ -176,11 +185,11 @@ TEST_F(NextLogChangeTest, TheLogIsCutWhereItRemovesItsOwnPeer) {
   EXPECT_EQ(*FindOwnRemoval(log_, kRevived, PeerId(11), Index(5), last_), Index(8));
   EXPECT_EQ(*FindOwnRemoval(log_, kRevived, PeerId(13), Index(5), last_), std::nullopt);
   const raftlog::LogChange change = Next(5);
-  ASSERT_EQ(change.entries.size(), 1u);
+  ASSERT_EQ(change.entries.size(), 2u);
   EXPECT_EQ(change.entries[0].index, Index(8));
   EXPECT_EQ(change.entries[0].type, raft::EntryType::kNormal);
   EXPECT_TRUE(change.entries[0].data.empty());
-  EXPECT_EQ(change.hard_state->commit, Index(8));
+  EXPECT_EQ(change.hard_state->commit, Index(9));
 }
 
 }  // namespace
