@@ -37,7 +37,7 @@ include(FlotillaDependencies)
 add_subdirectory(proto)
 foreach(folder
     common/base common/allocator
-    common/env common/config common/metrics common/raft common/backup
+    common/env common/config common/metrics common/raft common/backup common/json
     common/net common/crypt common/errors common/disk common/tls
     common/engine common/sqlite common/tcp common/locks common/auth
     common/raftlog common/http common/jwt

@@ -1,2 +1,2 @@
 # What the commands of `flotilla` and its web server share.
-flotilla_library(toolkit DEPS flotilla::client flotilla::backup_format flotilla::sqlite absl::time nlohmann_json::nlohmann_json)
+flotilla_library(toolkit DEPS flotilla::client flotilla::backup_format flotilla::sqlite flotilla::json absl::time)

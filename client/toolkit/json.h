@@ -1,5 +1,4 @@
-// JSON by nlohmann-json: objects keep the order in which members were added. Read with a limit on
-// the depth, because its values are copied and written recursively.
+// Writing JSON, and reading the values of JSON that people wrote.
 //
 // Strings are UTF-8; bytes that are not go out through AddBytes (byte_text.h), never into a string
 // here.
@@ -8,28 +7,20 @@
 
 #include <cstdint>
 #include <initializer_list>
-#include <nlohmann/json_fwd.hpp>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "common/json/parse_json.h"
 
 namespace flotilla::toolkit {
 
-using Json = nlohmann::ordered_json;
+using flotilla::Json;
+using flotilla::JsonDetail;
+using flotilla::ParseJson;
 
-enum class JsonDetail {
-  kAll,
-  // All is validated, but only the members of the outermost object are kept: arrays and inner
-  // objects are empty. A whole tree takes many times the memory of its text.
-  kMembers,
-};
-
-// InvalidArgument, naming the position, when `text` is not one JSON value. A member that is given
-// twice is there twice: CheckObject refuses it.
-absl::StatusOr<Json> ParseJson(std::string_view text, JsonDetail detail = JsonDetail::kAll);
 bool IsJson(std::string_view text);
 // One line without spaces, or several with this indentation. Whole numbers have no fraction: 2.0 is
 // written as 2.

@@ -143,12 +143,11 @@ constexpr Translation kTranslations[] = {
 };
 
 // The value that the configuration has under this name, in whichever part; null: there is none.
-const JsonValue* FindOption(const JsonValue& config, const std::string& name) {
-  const auto& fields = config.struct_value().fields();
-  if (const auto it = fields.find(name); it != fields.end()) return &it->second;
-  for (const auto& [part, value] : fields) {
-    if (value.kind_case() != JsonValue::kStructValue) continue;
-    if (const JsonValue* found = FindOption(value, name)) return found;
+const Json* FindOption(const Json& config, const std::string& name) {
+  if (const auto it = config.find(name); it != config.end()) return &*it;
+  for (const Json& part : config) {
+    if (!part.is_object()) continue;
+    if (const Json* found = FindOption(part, name)) return found;
   }
   return nullptr;
 }
@@ -157,8 +156,8 @@ const JsonValue* FindOption(const JsonValue& config, const std::string& name) {
 absl::Status CheckFixed(const PageCall& call, const std::string& name, const std::string& value) {
   JsonWriter json;
   WriteConfig(call, call.state->directives.Get()->config, json);
-  ASSIGN_OR_RETURN(const JsonValue config, ParseJson(json.text()));
-  const JsonValue* const present = FindOption(config, name);
+  ASSIGN_OR_RETURN(const Json config, ParseJson(json.text()));
+  const Json* const present = FindOption(config, name);
   if (present == nullptr) {
     return absl::NotFoundError(absl::StrCat("config item ", name, " not found"));
   }

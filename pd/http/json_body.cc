@@ -1,7 +1,5 @@
 #include "pd/http/json_body.h"
 
-#include <google/protobuf/util/json_util.h>
-
 #include <algorithm>
 #include <cmath>
 
@@ -13,8 +11,10 @@
 namespace flotilla::pd {
 namespace {
 
-// Beyond it a double does not hold every whole number.
-constexpr double kMaxExact = 9007199254740992.0;
+// From 2^53 on, a double may be a rounded neighbour of the number that was written.
+bool IsExactlyWhole(double number) {
+  return std::trunc(number) == number && std::abs(number) < 0x1p53;
+}
 
 absl::Status Missing(const std::string& name) {
   return absl::InvalidArgumentError(absl::StrCat("missing field \"", name, "\""));
@@ -26,43 +26,36 @@ absl::Status Mistyped(const std::string& name, const char* wanted) {
 
 }  // namespace
 
-absl::StatusOr<JsonValue> ParseJson(const std::string& text) {
-  JsonValue value;
-  const auto status = google::protobuf::util::JsonStringToMessage(text, &value);
-  if (status.ok()) return value;
-  return absl::InvalidArgumentError(
-      absl::StrCat("the body is not JSON: ", std::string(status.message())));
+std::optional<std::string> TextOf(const Json& value) {
+  if (value.is_string()) return value.get<std::string>();
+  if (value.is_boolean() || value.is_number_integer()) return value.dump();
+  if (!value.is_number()) return std::nullopt;
+  const double number = value.get<double>();
+  return IsExactlyWhole(number) ? absl::StrCat(static_cast<int64_t>(number)) : absl::StrCat(number);
 }
 
-std::optional<std::string> TextOf(const JsonValue& value) {
-  switch (value.kind_case()) {
-    case JsonValue::kStringValue:
-      return value.string_value();
-    case JsonValue::kBoolValue:
-      return value.bool_value() ? "true" : "false";
-    case JsonValue::kNumberValue: {
-      const double number = value.number_value();
-      if (std::trunc(number) == number && std::abs(number) <= kMaxExact) {
-        return absl::StrCat(static_cast<int64_t>(number));
-      }
-      return absl::StrCat(number);
-    }
-    default:
-      return std::nullopt;
-  }
+std::optional<uint64_t> WholeNumberOf(const Json& value) {
+  if (value.is_number_unsigned()) return value.get<uint64_t>();
+  // Programs with only one type of numbers write 60.0 or 1e3.
+  const double number = value.is_number() ? value.get<double>() : -1;
+  if (number < 0 || !IsExactlyWhole(number)) return std::nullopt;
+  return static_cast<uint64_t>(number);
 }
 
 absl::StatusOr<JsonBody> JsonBody::Parse(const std::string& text, Known known) {
-  ASSIGN_OR_RETURN(const JsonValue value, ParseJson(text));
+  ASSIGN_OR_RETURN(const Json value, ParseJson(text));
   return From(value, known);
 }
 
-absl::StatusOr<JsonBody> JsonBody::From(const JsonValue& value, Known known) {
-  if (value.kind_case() != JsonValue::kStructValue) {
+absl::StatusOr<JsonBody> JsonBody::From(const Json& value, Known known) {
+  if (!value.is_object()) {
     return absl::InvalidArgumentError("expected a JSON object");
   }
   JsonBody body;
-  body.object_ = value.struct_value();
+  for (const auto& [name, field] : value.get_ref<const Json::object_t&>()) {
+    if (body.fields_.emplace(name, field).second) continue;
+    return absl::InvalidArgumentError(absl::StrCat("field \"", name, "\" is given twice"));
+  }
   if (known.has_value()) RETURN_IF_ERROR(body.CheckFields(*known));
   return body;
 }
@@ -70,40 +63,37 @@ absl::StatusOr<JsonBody> JsonBody::From(const JsonValue& value, Known known) {
 absl::Status JsonBody::CheckFields(std::string_view known) const {
   const std::vector<std::string> names = absl::StrSplit(ToAbsl(known), ' ', absl::SkipEmpty());
   for (const auto& [name, value] : fields()) {
-    if (value.kind_case() == JsonValue::kNullValue || std::ranges::count(names, name) > 0) continue;
+    if (value.is_null() || std::ranges::count(names, name) > 0) continue;
     return absl::InvalidArgumentError(
         absl::StrCat("unsupported field \"", name, "\"; the fields are: ", ToAbsl(known)));
   }
   return absl::OkStatus();
 }
 
-const JsonValue* JsonBody::Find(const std::string& name) const {
-  const auto it = object_.fields().find(name);
-  const bool is_there =
-      it != object_.fields().end() && it->second.kind_case() != JsonValue::kNullValue;
-  return is_there ? &it->second : nullptr;
+const Json* JsonBody::Find(const std::string& name) const {
+  const auto it = fields_.find(name);
+  return it == fields_.end() || it->second.is_null() ? nullptr : &it->second;
 }
 
 absl::StatusOr<std::string> JsonBody::String(const std::string& name) const {
-  const JsonValue* const value = Find(name);
+  const Json* const value = Find(name);
   if (value == nullptr) return Missing(name);
-  if (value->kind_case() != JsonValue::kStringValue) return Mistyped(name, "a string");
-  return value->string_value();
+  if (!value->is_string()) return Mistyped(name, "a string");
+  return value->get<std::string>();
 }
 
 absl::StatusOr<double> JsonBody::Number(const std::string& name) const {
-  const JsonValue* const value = Find(name);
+  const Json* const value = Find(name);
   if (value == nullptr) return Missing(name);
-  if (value->kind_case() != JsonValue::kNumberValue) return Mistyped(name, "a number");
-  return value->number_value();
+  if (!value->is_number()) return Mistyped(name, "a number");
+  return value->get<double>();
 }
 
 absl::StatusOr<uint64_t> JsonBody::Id(const std::string& name) const {
-  ASSIGN_OR_RETURN(const double number, Number(name));
-  if (number < 0 || number > kMaxExact || std::trunc(number) != number) {
-    return Mistyped(name, "a whole number from 0 to 2^53");
-  }
-  return static_cast<uint64_t>(number);
+  const Json* const value = Find(name);
+  if (value == nullptr) return Missing(name);
+  if (const std::optional<uint64_t> number = WholeNumberOf(*value)) return *number;
+  return Mistyped(name, "a whole number from 0 to 2^64 - 1");
 }
 
 absl::StatusOr<std::string> JsonBody::String(const std::string& name,
@@ -118,26 +108,25 @@ absl::StatusOr<uint64_t> JsonBody::Id(const std::string& name, uint64_t missing)
 }
 
 absl::StatusOr<bool> JsonBody::Bool(const std::string& name, bool missing) const {
-  const JsonValue* const value = Find(name);
+  const Json* const value = Find(name);
   if (value == nullptr) return missing;
-  if (value->kind_case() != JsonValue::kBoolValue) return Mistyped(name, "true or false");
-  return value->bool_value();
+  if (!value->is_boolean()) return Mistyped(name, "true or false");
+  return value->get<bool>();
 }
 
-absl::StatusOr<std::vector<JsonValue>> JsonBody::List(const std::string& name) const {
-  const JsonValue* const value = Find(name);
-  if (value == nullptr) return std::vector<JsonValue>();
-  if (value->kind_case() != JsonValue::kListValue) return Mistyped(name, "a list");
-  const auto& values = value->list_value().values();
-  return std::vector<JsonValue>(values.begin(), values.end());
+absl::StatusOr<std::vector<Json>> JsonBody::List(const std::string& name) const {
+  const Json* const value = Find(name);
+  if (value == nullptr) return std::vector<Json>();
+  if (!value->is_array()) return Mistyped(name, "a list");
+  return value->get<std::vector<Json>>();
 }
 
 absl::StatusOr<std::vector<std::string>> JsonBody::Strings(const std::string& name) const {
-  ASSIGN_OR_RETURN(const std::vector<JsonValue> values, List(name));
+  ASSIGN_OR_RETURN(const std::vector<Json> values, List(name));
   std::vector<std::string> strings;
-  for (const JsonValue& value : values) {
-    if (value.kind_case() != JsonValue::kStringValue) return Mistyped(name, "a list of strings");
-    strings.push_back(value.string_value());
+  for (const Json& value : values) {
+    if (!value.is_string()) return Mistyped(name, "a list of strings");
+    strings.push_back(value.get<std::string>());
   }
   return strings;
 }

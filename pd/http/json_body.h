@@ -3,24 +3,23 @@
 #ifndef FLOTILLA_PD_HTTP_JSON_BODY_H_
 #define FLOTILLA_PD_HTTP_JSON_BODY_H_
 
-#include <google/protobuf/struct.pb.h>
-
 #include <cstdint>
+#include <map>
+#include <nlohmann/json.hpp>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "common/json/parse_json.h"
 
 namespace flotilla::pd {
 
-using JsonValue = google::protobuf::Value;
-
-// InvalidArgument: `text` is not JSON.
-absl::StatusOr<JsonValue> ParseJson(const std::string& text);
 // A number or a word as an option of the configuration is written; nullopt: neither.
-std::optional<std::string> TextOf(const JsonValue& value);
+std::optional<std::string> TextOf(const Json& value);
+// nullopt: it is no whole number from 0 to 2^64 - 1.
+std::optional<uint64_t> WholeNumberOf(const Json& value);
 
 class JsonBody {
  public:
@@ -28,9 +27,9 @@ class JsonBody {
   // labels.
   using Known = std::optional<std::string_view>;
 
-  // InvalidArgument: `text` is not a JSON object, or has a field that is not `known`.
+  // InvalidArgument: `text` is not a JSON object, or has a field twice or one that is not `known`.
   static absl::StatusOr<JsonBody> Parse(const std::string& text, Known known = {});
-  static absl::StatusOr<JsonBody> From(const JsonValue& value, Known known = {});
+  static absl::StatusOr<JsonBody> From(const Json& value, Known known = {});
   absl::Status CheckFields(std::string_view known) const;
 
   // InvalidArgument, naming the field, when it is missing or of another type. A field that is null
@@ -44,16 +43,16 @@ class JsonBody {
   absl::StatusOr<uint64_t> Id(const std::string& name, uint64_t missing) const;
   absl::StatusOr<bool> Bool(const std::string& name, bool missing) const;
   // Missing: empty.
-  absl::StatusOr<std::vector<JsonValue>> List(const std::string& name) const;
+  absl::StatusOr<std::vector<Json>> List(const std::string& name) const;
   absl::StatusOr<std::vector<std::string>> Strings(const std::string& name) const;
 
-  const google::protobuf::Map<std::string, JsonValue>& fields() const { return object_.fields(); }
+  const std::map<std::string, Json>& fields() const { return fields_; }
 
  private:
   // Null: missing.
-  const JsonValue* Find(const std::string& name) const;
+  const Json* Find(const std::string& name) const;
 
-  google::protobuf::Struct object_;
+  std::map<std::string, Json> fields_;
 };
 
 }  // namespace flotilla::pd

@@ -90,15 +90,17 @@ Page AllLabelRules(const PageCall& call) { return AnswerAll(RulesInForce(call), 
 // The body is a list of ids. Those without a rule are left out: TiDB asks for a table and all its
 // partitions at once, and would take an error to mean that none of them has a rule.
 Page SomeLabelRules(const PageCall& call) {
-  ASSIGN_OR_RETURN(const JsonValue ids, ParseJson(call.request.body));
-  if (!ids.has_list_value() && ids.kind_case() != JsonValue::kNullValue)
+  ASSIGN_OR_RETURN(const Json ids, ParseJson(call.request.body));
+  const auto is_string = [](const Json& id) { return id.is_string(); };
+  if (!(ids.is_array() || ids.is_null()) || !std::all_of(ids.begin(), ids.end(), is_string)) {
     return Say(400, "the body should be a list of ids");
+  }
   const std::vector<RegionLabelRule> rules = RulesInForce(call);
   JsonWriter json;
   json.BeginArray();
-  for (const JsonValue& id : ids.list_value().values()) {
+  for (const Json& id : ids) {
     const auto it = std::find_if(rules.begin(), rules.end(), [&id](const RegionLabelRule& rule) {
-      return rule.id() == id.string_value();
+      return rule.id() == id.get_ref<const std::string&>();
     });
     if (it != rules.end()) WriteLabelRule(*it, json);
   }
@@ -148,7 +150,7 @@ Page ValueOfRegionLabel(const PageCall& call) {
 
 // ---- Changes -----------------------------------------------------------------------------------
 
-absl::StatusOr<RegionLabel> ParseLabel(const JsonValue& value, int64_t now_ms) {
+absl::StatusOr<RegionLabel> ParseLabel(const Json& value, int64_t now_ms) {
   ASSIGN_OR_RETURN(const JsonBody body, JsonBody::From(value, "key value ttl start_at"));
   RegionLabel label;
   ASSIGN_OR_RETURN(*label.mutable_key(), body.String("key"));
@@ -173,7 +175,7 @@ absl::StatusOr<RegionLabel> ParseLabel(const JsonValue& value, int64_t now_ms) {
   return absl::InvalidArgumentError("the TTL of a region label has expired");
 }
 
-absl::StatusOr<RegionLabelRule> ParseLabelRule(const JsonValue& value, int64_t now_ms) {
+absl::StatusOr<RegionLabelRule> ParseLabelRule(const Json& value, int64_t now_ms) {
   ASSIGN_OR_RETURN(const JsonBody body, JsonBody::From(value, "id index labels rule_type data"));
   RegionLabelRule rule;
   ASSIGN_OR_RETURN(*rule.mutable_id(), body.String("id"));
@@ -186,13 +188,14 @@ absl::StatusOr<RegionLabelRule> ParseLabelRule(const JsonValue& value, int64_t n
     return absl::InvalidArgumentError(absl::StrCat("invalid rule type: ", type));
   }
   ASSIGN_OR_RETURN(const uint64_t index, body.Id("index", 0));
+  if (index > INT64_MAX) return absl::InvalidArgumentError("field \"index\" is above 2^63 - 1");
   rule.set_index(static_cast<int64_t>(index));
-  ASSIGN_OR_RETURN(const std::vector<JsonValue> labels, body.List("labels"));
-  for (const JsonValue& label : labels) {
+  ASSIGN_OR_RETURN(const std::vector<Json> labels, body.List("labels"));
+  for (const Json& label : labels) {
     ASSIGN_OR_RETURN(*rule.add_labels(), ParseLabel(label, now_ms));
   }
-  ASSIGN_OR_RETURN(const std::vector<JsonValue> data, body.List("data"));
-  for (const JsonValue& one : data) {
+  ASSIGN_OR_RETURN(const std::vector<Json> data, body.List("data"));
+  for (const Json& one : data) {
     ASSIGN_OR_RETURN(const JsonBody ends, JsonBody::From(one, "start_key end_key"));
     ASSIGN_OR_RETURN(const std::string start, ends.String("start_key"));
     ASSIGN_OR_RETURN(const std::string end, ends.String("end_key"));
@@ -207,26 +210,26 @@ absl::StatusOr<RegionLabelRule> ParseLabelRule(const JsonValue& value, int64_t n
       absl::StrCat("a rule should have labels, and 1 to ", kMaxRanges, " ranges"));
 }
 
-absl::Status ChangeLabels(const PageCall& call, const std::vector<JsonValue>& rules,
+absl::Status ChangeLabels(const PageCall& call, const std::vector<Json>& rules,
                           const std::vector<std::string>& deleted) {
   steering::v1::SetRegionLabelsRequest request;
   request.mutable_deleted()->Assign(deleted.begin(), deleted.end());
-  for (const JsonValue& rule : rules) {
+  for (const Json& rule : rules) {
     ASSIGN_OR_RETURN(*request.add_rules(), ParseLabelRule(rule, call.admin.on.clock->WallMillis()));
   }
   return call.Ask(call.admin.policies, &PolicyApi::SetRegionLabels, std::move(request)).status();
 }
 
 Page SetLabelRule(const PageCall& call) {
-  const absl::StatusOr<JsonValue> rule = ParseJson(call.request.body);
-  return Outcome(rule.ok() ? ChangeLabels(call, {*rule}, {}) : rule.status(),
+  const absl::StatusOr<Json> rule = ParseJson(call.request.body);
+  return Outcome(rule.ok() ? ChangeLabels(call, std::vector<Json>(1, *rule), {}) : rule.status(),
                  "Update region label rule successfully.");
 }
 
 // {"sets": [RULE ...], "deletes": [ID ...]}
 Page PatchLabelRules(const PageCall& call) {
   ASSIGN_OR_RETURN(const JsonBody body, JsonBody::Parse(call.request.body, "sets deletes"));
-  ASSIGN_OR_RETURN(const std::vector<JsonValue> rules, body.List("sets"));
+  ASSIGN_OR_RETURN(const std::vector<Json> rules, body.List("sets"));
   ASSIGN_OR_RETURN(const std::vector<std::string> deleted, body.Strings("deletes"));
   return Outcome(ChangeLabels(call, rules, deleted), "Update region label rules successfully.");
 }

@@ -215,12 +215,13 @@ absl::StatusOr<pdpb::ScatterRegionRequest> ScatterRequest(const PageCall& call) 
       JsonBody::Parse(call.request.body, "regions_id start_key end_key group retry_limit"));
   RETURN_IF_ERROR(CheckHints(body));
   pdpb::ScatterRegionRequest request;
-  ASSIGN_OR_RETURN(const std::vector<JsonValue> ids, body.List("regions_id"));
-  for (const JsonValue& id : ids) {
-    if (id.kind_case() != JsonValue::kNumberValue || id.number_value() < 1) {
+  ASSIGN_OR_RETURN(const std::vector<Json> ids, body.List("regions_id"));
+  for (const Json& id : ids) {
+    const uint64_t number = WholeNumberOf(id).value_or(0);
+    if (number == 0) {
       return absl::InvalidArgumentError("field \"regions_id\" should be a list of ids");
     }
-    request.add_regions_id(static_cast<uint64_t>(id.number_value()));
+    request.add_regions_id(number);
   }
   const bool has_range = body.fields().contains("start_key") || body.fields().contains("end_key");
   if (has_range == !ids.empty()) {

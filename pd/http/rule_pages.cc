@@ -53,8 +53,8 @@ void WriteStrings(const char* name, const google::protobuf::RepeatedPtrField<std
 }
 
 absl::Status ParseConstraints(const JsonBody& body, PlacementRule& rule) {
-  ASSIGN_OR_RETURN(const std::vector<JsonValue> constraints, body.List("label_constraints"));
-  for (const JsonValue& value : constraints) {
+  ASSIGN_OR_RETURN(const std::vector<Json> constraints, body.List("label_constraints"));
+  for (const Json& value : constraints) {
     ASSIGN_OR_RETURN(const JsonBody constraint, JsonBody::From(value, "key op values"));
     LabelConstraint* const parsed = rule.add_constraints();
     ASSIGN_OR_RETURN(*parsed->mutable_key(), constraint.String("key"));
@@ -262,15 +262,15 @@ Page DeleteRule(const PageCall& call) {
 
 // [{"action": "add" or "del", ... the rule}]: one after the other, up to the first error.
 Page ChangeRules(const PageCall& call) {
-  ASSIGN_OR_RETURN(const JsonValue list, ParseJson(call.request.body));
-  if (list.kind_case() != JsonValue::kListValue) {
+  ASSIGN_OR_RETURN(const Json list, ParseJson(call.request.body));
+  if (!list.is_array()) {
     return absl::InvalidArgumentError("the body should be a list of rules");
   }
   std::vector<PlacementRule> added;
   absl::btree_set<std::pair<std::string, std::string>> deleted;
   const std::string fields = absl::StrCat(kRuleFields, " action delete_by_id_prefix");
   // All are read before the first is changed. Of two actions on one rule, the later one counts.
-  for (const JsonValue& value : list.list_value().values()) {
+  for (const Json& value : list) {
     ASSIGN_OR_RETURN(const JsonBody body, JsonBody::From(value, fields));
     ASSIGN_OR_RETURN(const std::string action, body.String("action", "add"));
     ASSIGN_OR_RETURN(const bool by_prefix, body.Bool("delete_by_id_prefix", false));
@@ -326,20 +326,20 @@ Page SetBundles(const PageCall& call) {
     return absl::InvalidArgumentError(
         "replacing all rule groups at once is not supported: add partial=true");
   }
-  ASSIGN_OR_RETURN(const JsonValue list, ParseJson(call.request.body));
-  if (list.kind_case() != JsonValue::kListValue) {
+  ASSIGN_OR_RETURN(const Json list, ParseJson(call.request.body));
+  if (!list.is_array()) {
     return absl::InvalidArgumentError("the body should be a list of bundles");
   }
   // Of two bundles of one group, the later one counts.
   absl::btree_map<std::string, meta::v1::SetRuleBundles::Bundle> bundles;
-  for (const JsonValue& value : list.list_value().values()) {
+  for (const Json& value : list) {
     ASSIGN_OR_RETURN(const JsonBody body,
                      JsonBody::From(value, "group_id group_index group_override rules"));
     meta::v1::SetRuleBundles::Bundle bundle;
     RETURN_IF_ERROR(ParseGroup(body, "group_", *bundle.mutable_group()));
     bundle.set_replaces_rules(true);
-    ASSIGN_OR_RETURN(const std::vector<JsonValue> rules, body.List("rules"));
-    for (const JsonValue& rule : rules) {
+    ASSIGN_OR_RETURN(const std::vector<Json> rules, body.List("rules"));
+    for (const Json& rule : rules) {
       ASSIGN_OR_RETURN(const JsonBody fields, JsonBody::From(rule, kRuleFields));
       ASSIGN_OR_RETURN(*bundle.add_rules(), ParseRule(fields));
       RETURN_IF_ERROR(CheckHasStore(call, *bundle.rules().rbegin()));

@@ -148,14 +148,14 @@ Page SetLabels(const PageCall& call) {
 
 // The name of the label, as a JSON string.
 Page DeleteLabel(const PageCall& call) {
-  ASSIGN_OR_RETURN(const JsonValue name, ParseJson(call.request.body));
-  if (name.kind_case() != JsonValue::kStringValue) {
+  ASSIGN_OR_RETURN(const Json name, ParseJson(call.request.body));
+  if (!name.is_string()) {
     return Say(400, "the body should be the label's name as a JSON string");
   }
   steering::v1::UpdateStoreRequest request;
-  request.add_reset_labels(name.string_value());
+  request.add_reset_labels(name.get<std::string>());
   return Update(call, std::move(request),
-                absl::StrCat("The label ", name.string_value(), " is deleted for store ",
+                absl::StrCat("The label ", name.get<std::string>(), " is deleted for store ",
                              call.request.captures.at(0), "."));
 }
 

@@ -6,7 +6,7 @@ from source import Problem
 FLOORS = [
     ("proto", 0), ("common/base", 0), ("common/allocator", 0), ("deploy/archive", 0),
     ("common/env", 1), ("common/config", 1), ("common/metrics", 1), ("common/raft", 1),
-    ("common/backup", 1),
+    ("common/backup", 1), ("common/json", 1),
     ("common/net", 2), ("common/crypt", 2), ("common/errors", 2), ("common/disk", 2), ("common/tls", 2),
     ("common/engine", 3), ("common/sqlite", 3), ("common/tcp", 3), ("common/locks", 3), ("common/auth", 3),
     ("common/raftlog", 4), ("common/http", 4), ("common/jwt", 4),

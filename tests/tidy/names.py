@@ -12,11 +12,11 @@ FOREIGN = {
     "client/query/plan.cc": (1, "SQLite has one code for all errors in a statement"),
     "client/sdk/grpc_store_rpc.cc": (1, "gRPC has no code for a call that never had a connection"),
     "client/sdk/server_probe.cc": (1, "gRPC lists its attempts before the cause"),
-    "client/toolkit/json.cc": (2, "nlohmann-json puts a position and the input around the cause"),
     "client/web/data/import_handler.cc": (1, "nlohmann-json has no code for text after a complete value"),
     "client/web/sql/sandbox.cc": (1, "SQLite's own SQLITE_FULL differs from the cluster's only in its text"),
     "common/engine/rocks_status.cc": (1, "RocksDB has no code for a held lock"),
     "common/env/fail_stop.cc": (1, "RocksDB has no code for a lack of file descriptors"),
+    "common/json/parse_json.cc": (2, "nlohmann-json puts a position and the input around the cause"),
     "common/rpc/process.cc": (2, "gRPC reports a failed TLS handshake only in its log"),
 }
 

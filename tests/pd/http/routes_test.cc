@@ -39,21 +39,12 @@ std::vector<Route> ReadRoutes() {
   return routes;
 }
 
-char TypeOf(const JsonValue& value) {
-  switch (value.kind_case()) {
-    case JsonValue::kStringValue:
-      return 's';
-    case JsonValue::kNumberValue:
-      return 'n';
-    case JsonValue::kBoolValue:
-      return 'b';
-    case JsonValue::kStructValue:
-      return 'o';
-    case JsonValue::kListValue:
-      return 'l';
-    default:
-      return 'z';
-  }
+char TypeOf(const Json& value) {
+  if (value.is_string()) return 's';
+  if (value.is_number()) return 'n';
+  if (value.is_boolean()) return 'b';
+  if (value.is_object()) return 'o';
+  return value.is_array() ? 'l' : 'z';
 }
 
 bool IsId(const std::string& name) {
@@ -62,12 +53,11 @@ bool IsId(const std::string& name) {
 }
 
 // With lists and objects themselves, too: one that the reference has empty need not be so here.
-void Flatten(const JsonValue& value, const std::string& path, std::set<std::string>& fields) {
+void Flatten(const Json& value, const std::string& path, std::set<std::string>& fields) {
   fields.insert(absl::StrCat(path.empty() ? "/" : path, ":", std::string(1, TypeOf(value))));
-  if (value.kind_case() == JsonValue::kListValue && value.list_value().values_size() > 0) {
-    Flatten(value.list_value().values(0), path + "/0", fields);
-  }
-  for (const auto& [name, field] : value.struct_value().fields()) {
+  if (value.is_array() && !value.empty()) Flatten(value[0], path + "/0", fields);
+  if (!value.is_object()) return;
+  for (const auto& [name, field] : value.items()) {
     Flatten(field, absl::StrCat(path, "/", IsId(name) ? "#" : name), fields);
   }
 }
@@ -101,7 +91,7 @@ TEST_F(RoutesTest, HaveTheFormOfTheReference) {
     const std::string type = result->get_header_value("Content-Type");
     EXPECT_EQ(type.substr(0, type.find(';')), route.content_type == "-" ? "" : route.content_type);
     if (route.content_type == "-" || route.content_type == "text/plain") continue;
-    const absl::StatusOr<JsonValue> body = ParseJson(result->body);
+    const absl::StatusOr<Json> body = ParseJson(result->body);
     ASSERT_TRUE(body.ok()) << body.status() << "\n" << result->body;
     std::set<std::string> fields;
     Flatten(*body, "", fields);

@@ -1,0 +1,1 @@
+flotilla_library(json DEPS flotilla::base nlohmann_json::nlohmann_json)
