@@ -260,23 +260,25 @@ KeySets& ClusterConnection::key_sets() { return shared().key_sets; }
 absl::Status ClusterConnection::ReachPd() {
   RETURN_IF_ERROR(address_status_);
   if (identity_ != nullptr) RETURN_IF_ERROR(identity_->status());
-  const absl::Status asked = AskPd();
-  if (asked.ok() || absl::IsPermissionDenied(asked)) return asked;
+  const absl::StatusOr<pdpb::GetMembersResponse> asked = AskPd();
+  if (asked.ok()) return asked->has_leader() ? pd_.AwaitCheck() : absl::OkStatus();
+  if (absl::IsPermissionDenied(asked.status())) return asked.status();
   return absl::UnavailableError(fmt::format("cannot reach PD at {}: {}",
                                             fmt::join(options_.pd_addresses, ", "),
-                                            FromAbsl(Explain(asked).message())));
+                                            FromAbsl(Explain(asked.status()).message())));
 }
 
-absl::Status ClusterConnection::AskPd() {
+absl::StatusOr<pdpb::GetMembersResponse> ClusterConnection::AskPd() {
   const env::Instant deadline = clock_.Now() + options_.connect_timeout;
   while (true) {
     const env::Instant begin = clock_.Now();
-    const absl::Status status = admin_.Members().status();
+    absl::StatusOr<pdpb::GetMembersResponse> members = admin_.Members();
+    const absl::Status& status = members.status();
     const env::Instant end = clock_.Now();
-    if (status.ok() || end >= deadline) return status;
+    if (status.ok() || end >= deadline) return members;
     if (end - begin >= kSlowFailure) continue;
     // With this answer, a member that runs asks for another attempt, as while credentials change.
-    if (!absl::IsUnavailable(status) || !rpc::WasNotExecuted(status)) return status;
+    if (!absl::IsUnavailable(status) || !rpc::WasNotExecuted(status)) return members;
     Pause(std::chrono::milliseconds(100));
   }
 }

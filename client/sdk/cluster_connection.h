@@ -9,6 +9,7 @@
 
 #include "absl/status/statusor.h"
 #include "client/sdk/admin.h"
+#include "client/sdk/checked_pd_client.h"
 #include "client/sdk/raw_client_impl.h"
 #include "client/sdk/rpc_threads.h"
 #include "client/sdk/server_probe.h"
@@ -16,7 +17,6 @@
 #include "common/env/random.h"
 #include "common/env/wake_gate.h"
 #include "common/metrics/registry.h"
-#include "common/pdclient/grpc_pd_client.h"
 #include "common/rpc/channel.h"
 #include "common/rpc/grpc_event_loop.h"
 #include "common/tls/identity.h"
@@ -48,7 +48,7 @@ class ClusterConnection {
 
   // Reaches PD. Unavailable, naming the addresses, when no member answers within
   // options.connect_timeout; InvalidArgument and the like when the files of options.tls are
-  // invalid.
+  // invalid; FailedPrecondition when the cluster's version is too old.
   absl::Status ReachPd();
   // Reaches PD and learns the keyspace; then raw() and regions() may be used. NotFound when there
   // is no such keyspace. Idempotent.
@@ -87,7 +87,7 @@ class ClusterConnection {
   absl::StatusOr<txn::Engine*> TransactionsOf(DataPath& path);
   std::vector<DataPath*> paths();
   // Asks PD for its members; retries while attempts fail slowly, as with a distant server.
-  absl::Status AskPd();
+  absl::StatusOr<pdpb::GetMembersResponse> AskPd();
   // A possible cause of `failure`: PD answers, but only one side uses TLS.
   absl::Status Explain(const absl::Status& failure) const;
 
@@ -106,7 +106,7 @@ class ClusterConnection {
   const std::shared_ptr<const tls::Identity> identity_;
   rpc::ChannelPool pool_;
   rpc::ChannelPool pd_pool_;
-  pdclient::GrpcPdClient pd_;
+  CheckedPdClient pd_;
   Admin admin_;
   const std::unique_ptr<ServerProbe> probe_;
   std::unique_ptr<Shared> shared_;

@@ -238,7 +238,9 @@ void RegionOp::ForgetRegion() {
 
 void RegionOp::RetryAfter(BackoffKind kind, env::Duration min_wait, absl::Status error) {
   if (core_->closing()) return Fail(absl::CancelledError("the client is closed"));
-  if (absl::IsPermissionDenied(error)) return Fail(std::move(error));
+  if (absl::IsPermissionDenied(error) || errors::Is(error, errors::kClusterVersionTooOld)) {
+    return Fail(std::move(error));
+  }
   const auto wait = budget_.Next(kind, core_->jitter(), core_->clock().Now(), min_wait);
   if (!wait) {
     const std::string text =

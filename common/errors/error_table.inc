@@ -46,7 +46,7 @@ FLOTILLA_ERROR(kScanTooLarge, "ScanTooLarge", kResourceExhausted, "the response 
 FLOTILLA_ERROR(kAnswerTooLarge, "AnswerTooLarge", kResourceExhausted, "the response for the given keys would exceed `storage.max-scan`, or the values that a group's failed condition returns are too large")
 FLOTILLA_ERROR(kTooManyKeys, "TooManyKeys", kInvalidArgument, "a transactional request has more than 65,536 keys or ranges")
 FLOTILLA_ERROR(kUnsupported, "Unsupported", kInvalidArgument, "stores lack this [command or field](#unsupported-commands-and-fields)")
-FLOTILLA_ERROR(kClusterVersionTooOld, "ClusterVersionTooOld", kInvalidArgument, "a transactional write, a feed or a restore needs a higher [cluster version](../operating/operations.md#upgrades), of which stores learn within 5 s")
+FLOTILLA_ERROR(kClusterVersionTooOld, "ClusterVersionTooOld", kInvalidArgument, "the request needs a higher [cluster version](../operating/operations.md#upgrades); the C++ client returns FAILED_PRECONDITION if the version is below the oldest that it supports")
 FLOTILLA_ERROR(kSnapshotTooOld, "SnapshotTooOld", kOutOfRange, "the timestamp is below the [GC safe point](../operating/gc.md)")
 FLOTILLA_ERROR(kOutcomeUnknown, "OutcomeUnknown", kOutOfRange, "[the transaction's records were collected](../internals/transaction_internals.md#below-the-gc-safe-point), so it may have committed")
 FLOTILLA_ERROR(kInvalidTxnTso, "InvalidTxnTso", kFailedPrecondition, "the commit timestamp is not above the start timestamp")

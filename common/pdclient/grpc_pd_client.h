@@ -42,7 +42,7 @@ struct GrpcPdClientOptions {
   rpc::StallWatchOptions tso_stall = {.timeout = std::chrono::seconds(3),
                                       .max_timeout = std::chrono::seconds(3)};
   // Timeout for PD's acknowledgement of region heartbeats, which takes about a second. It grows
-  // after streams without any, such as those to a PD that does not send acknowledgements.
+  // after streams without any.
   rpc::StallWatchOptions heartbeat_stall = {.timeout = std::chrono::seconds(10),
                                             .max_timeout = std::chrono::seconds(80)};
   // Streams that were closed because they stalled are counted here. May be null; must
@@ -52,7 +52,7 @@ struct GrpcPdClientOptions {
   bool takes_detours = false;
 };
 
-class GrpcPdClient final : public PdClient {
+class GrpcPdClient : public PdClient {
  public:
   // `loop` and `pool` must outlive the client.
   GrpcPdClient(GrpcPdClientOptions options, rpc::EventLoop* loop, rpc::ChannelPool* pool,

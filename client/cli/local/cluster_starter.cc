@@ -14,6 +14,7 @@
 #include "client/toolkit/cluster_health.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
+#include "common/errors/errors.h"
 
 namespace flotilla::cli {
 namespace {
@@ -151,6 +152,8 @@ absl::Status ClusterStarter::AwaitPd() {
     if (admin.ok()) {
       const auto members = (*admin)->Members();
       if (members.ok() && members->leader().client_urls_size() > 0) return absl::OkStatus();
+    } else if (errors::Is(admin.status(), errors::kClusterVersionTooOld)) {
+      return admin.status();
     } else {
       missing = FromAbsl(admin.status().message());
     }
@@ -193,11 +196,9 @@ absl::StatusOr<bool> ClusterStarter::WasPdRecovered(const Members& members) {
   const auto leader =
       absl::c_find_if(members, [](const auto& member) { return member.is_leader(); });
   if (leader == members.end()) return absl::UnavailableError("PD has no leader");
-  const auto plan = session_->probe().PlanPdRecovery(leader->member().address(), {});
-  // PD of 0.1.0.
-  if (absl::IsUnimplemented(plan.status())) return false;
-  RETURN_IF_ERROR(plan.status());
-  return plan->position().recovered_at_ms() != 0;
+  ASSIGN_OR_RETURN(const auto plan,
+                   session_->probe().PlanPdRecovery(leader->member().address(), {}));
+  return plan.position().recovered_at_ms() != 0;
 }
 
 absl::Status ClusterStarter::NoteRemovedMembers() {
@@ -304,7 +305,6 @@ std::string ClusterStarter::WhatIsMissing() {
   const std::string shortage = toolkit::FindStoreShortage(*state);
   std::erase(problems, shortage);
   if (!problems.empty()) return problems.front();
-  if (is_new_ && state->is_version_rising) return "PD has yet to set the cluster's version";
   if (!shortage.empty()) notes_.push_back(shortage);
   return "";
 }

@@ -90,6 +90,7 @@ class FakeProbe : public client::ServerProbe {
 
   std::set<std::string> dead;
   std::set<std::string> down_pds;  // Sessions cannot connect to these PD addresses.
+  absl::Status refusal;            // What sessions get instead of a connection to PD.
 
   std::function<txn::v1::ListWaitersResponse(const std::string& address,
                                              const txn::v1::ListWaitersRequest&)>
@@ -125,6 +126,7 @@ class FakeSession final : public Session {
     for (const std::string& address : options_.pd_addresses) {
       if (probe_->down_pds.contains(address)) return absl::UnavailableError("connection refused");
     }
+    if (!probe_->refusal.ok()) return probe_->refusal;
     return &admin_;
   }
   absl::StatusOr<client::KeySets*> key_sets() override { return &key_sets_; }
