@@ -12,7 +12,6 @@
 #include "common/base/history_keyspace.h"
 #include "common/errors/errors.h"
 #include "flotilla/gc.pb.h"
-#include "flotilla/membership.pb.h"
 
 namespace flotilla::backup {
 namespace {
@@ -90,23 +89,6 @@ bool HasFeed(const v1::KeySet& set) { return set.transactional() || HasHistory(s
 TaskOr<uint64_t> Cluster::NewTimestamp(uint32_t count) {
   co_return co_await runtime_->Await<absl::StatusOr<uint64_t>>(
       [&](auto done) { pd().GetTimestamps(count, done); });
-}
-
-StatusTask Cluster::Check(const Feature& feature) {
-  // A new cluster raises its version a moment after its stores have started.
-  constexpr int kAttempts = 10;
-  const membership::v1::GetMembersRequest request;
-  for (int attempt = 1;; ++attempt) {
-    const auto members = co_await CallPd<membership::v1::GetMembersResponse>(
-        "flotilla.membership.v1.Membership/GetMembers", request);
-    if (absl::IsUnimplemented(members.status())) co_return feature.Refusal();
-    CO_RETURN_IF_ERROR(members.status());
-    const std::optional<Release> version = Release::Parse(members->cluster_version());
-    if (!version.has_value()) co_return feature.Refusal();
-    if (version->Has(features::kTransactions) || attempt == kAttempts)
-      co_return version->Check(feature);
-    CO_RETURN_IF_ERROR(co_await runtime_->Sleep(std::chrono::milliseconds(500)));
-  }
 }
 
 TaskOr<std::vector<metapb::Region>> Cluster::FencedRegions() {

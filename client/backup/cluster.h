@@ -10,7 +10,6 @@
 
 #include "client/backup/cluster_keys.h"
 #include "client/backup/runtime.h"
-#include "common/base/release.h"
 #include "flotilla/backup_jobs.pb.h"
 #include "flotilla/backup_manifest.pb.h"
 
@@ -38,8 +37,6 @@ class Cluster {
 
   // The last of `count` timestamps in a row.
   TaskOr<uint64_t> NewTimestamp(uint32_t count = 1);
-  // The feature's refusal if the cluster version does not allow it.
-  StatusTask Check(const Feature& feature);
   TaskOr<size_t> CountStores();
   // As far as PD has heard of them.
   TaskOr<std::vector<metapb::Region>> FencedRegions();
@@ -78,11 +75,8 @@ class Cluster {
   TaskOr<keyspacepb::KeyspaceMeta> FindKeyspace(const std::string& name);
   template <typename Response, typename Request>
   TaskOr<Response> CallPd(const char* method, const Request& request) {
-    auto response = co_await runtime_->Await<absl::StatusOr<Response>>(
+    co_return co_await runtime_->Await<absl::StatusOr<Response>>(
         [&](auto done) { pd().CallMethod<Request, Response>(method, request, done); });
-    if (!absl::IsUnimplemented(response.status())) co_return std::move(response);
-    co_return absl::UnimplementedError(
-        std::string("this PD is older than the command: it does not support ") + method);
   }
   // For a call that the command can do without: PermissionDenied leaves nothing in the audit log.
   template <typename Response, typename Request>

@@ -75,8 +75,8 @@ struct Gaps {
   std::vector<v1::Gap> erased;
   // The segments with the changes of these times are missing.
   std::vector<v1::Gap> missing;
-  // Erasures up to this timestamp are not listed, because an older release has written the log, or
-  // because they are too many.
+  // Erasures up to this timestamp are not listed, because the log's header did not record them
+  // yet, or because they are too many.
   uint64_t unknown_until = 0;
 };
 // It needs no key.

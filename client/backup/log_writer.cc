@@ -137,7 +137,7 @@ class LogWriter {
     co_return false;
   }
 
-  // Before release 0.5.0, a log did not follow disabled keyspaces. So a keyspace that its last
+  // A log without `gaps_since` has not followed disabled keyspaces. So a keyspace that its last
   // segment lacks may have older keys, which only a backup can supply.
   StatusTask BackUpUnlogged(const Log& log) {
     CO_ASSIGN_OR_RETURN(const Segment last, co_await runtime_.Offload([&] {

@@ -88,19 +88,13 @@ class Mirrorer {
     CO_ASSIGN_OR_RETURN(record_, co_await LoadMirror(target_, name));
     CO_ASSIGN_OR_RETURN(listed_at_, co_await source_.NewTimestamp());
     CO_ASSIGN_OR_RETURN(parts_.fence, co_await NewWriter(target_, name));
-    const absl::Status allowed = co_await target_.Check(features::kStandbys);
-    if (!absl::IsFailedPrecondition(allowed)) CO_RETURN_IF_ERROR(allowed);
-    if (!allowed.ok()) {
-      parts_.fence.clear_writer();
-      runtime_.Notify(
-          fmt::format("the target does not refuse other writers: {}", FromAbsl(allowed.message())));
-    }
     if (record_.name().empty()) {
       CO_RETURN_IF_ERROR(co_await CheckSets());
       record_.set_position(listed_at_);
       record_.set_is_copying(true);
     }
-    // Release 0.3.0 saved one position, and may have written anything beyond it.
+    // A stored record may have one position for all sets instead of their copies. Its mirror may
+    // have written anything beyond that position.
     for (int i = record_.copies_size(); i < record_.sets_size(); ++i) {
       v1::Mirror::Copy& copy = *record_.add_copies();
       copy.set_set(record_.sets(i));
@@ -320,7 +314,7 @@ class Mirrorer {
   }
 
   StatusTask SaveRecord() {
-    if (record_.writer() != 0) record_.set_revision(record_.revision() + 1);
+    record_.set_revision(record_.revision() + 1);
     v1::JobsChange change;
     *change.mutable_set_mirror() = record_;
     const absl::Status status = co_await target_.ChangeJobs(change);
@@ -450,7 +444,6 @@ TaskOr<std::vector<std::string>> FindMirrors(Cluster& target, std::optional<uint
 }
 
 TaskOr<v1::Mirror> Promote(Cluster& target, const std::string& name) {
-  CO_RETURN_IF_ERROR(co_await target.Check(features::kStandbys));
   CO_ASSIGN_OR_RETURN(const v1::Mirror before, co_await LoadMirror(target, name));
   CO_RETURN_IF_ERROR(co_await AwaitRights(target));
   v1::JobsChange change;

@@ -160,7 +160,7 @@ class Replayer {
     const v1::KeySet* base = nullptr;
     uint64_t resolved = 0;
     // The number of the oldest segment that has the set, and the reach of the newest one that lacks
-    // it although a later one has it. Before release 0.5.0, logs did not follow disabled keyspaces.
+    // it although a later one has it. A stored log may lack a keyspace while it was disabled.
     uint64_t segment = 0;
     uint64_t absent_at = 0;
     bool is_interrupted = false;

@@ -45,7 +45,6 @@ class Restorer {
         co_await runtime_.Offload([this] { return original_.check_files(); });
     has_met_damage_ = absl::IsDataLoss(files);
     CO_RETURN_IF_ERROR(files);
-    CO_RETURN_IF_ERROR(co_await cluster_.Check(features::kRestores));
     CO_RETURN_IF_ERROR(co_await OpenTargets());
     limits_ = co_await AskLimits(cluster_);
     const bool is_new = fences_.HasOnly(Fence::NONE);
@@ -148,12 +147,6 @@ class Restorer {
   // Watchers of the backup's cluster may have seen later keys, also where the backup has none.
   StatusTask RecordTakeover() {
     if (original_.manifest.summary.cluster_id() == cluster_.id()) co_return absl::OkStatus();
-    const absl::Status allowed = co_await cluster_.Check(features::kLossRecords);
-    if (absl::IsFailedPrecondition(allowed)) {
-      runtime_.Notify("watchers of the backup's cluster must begin again with --contents");
-      co_return absl::OkStatus();
-    }
-    CO_RETURN_IF_ERROR(allowed);
     v1::JobsChange change;
     v1::Takeover& takeover = *change.mutable_record_takeover();
     if (options_.keyspace.has_value() || original_.manifest.contents.has_only()) {

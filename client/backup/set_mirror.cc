@@ -85,16 +85,14 @@ client::internal::Detached SetMirror::Run() {
 
 StatusTask SetMirror::Follow() {
   Cluster& target = *parts_.target;
-  if (parts_.fence.writer() != 0) {
-    // A writer copies only once. The save fails if anybody has taken over with an earlier time.
-    CO_ASSIGN_OR_RETURN(writer_, co_await target.NewTimestamp());
-    CO_RETURN_IF_ERROR(co_await parts_.save());
-  }
+  // A writer copies only once. The save fails if anybody has taken over with an earlier time.
+  CO_ASSIGN_OR_RETURN(writer_, co_await target.NewTimestamp());
+  CO_RETURN_IF_ERROR(co_await parts_.save());
   CO_RETURN_IF_ERROR(co_await target.PrepareKeyspace(set_, /*creates=*/true));
   CO_ASSIGN_OR_RETURN(keys_, co_await target.OpenByName(set_));
   CO_ASSIGN_OR_RETURN(const bool has_keyspaces, co_await target.HasKeyspaces());
   ranges_ = RangesOf(set_, has_keyspaces);
-  if (writer_ != 0) keys_->client().source().core->set_request_source(SourceOfMirror(writer_));
+  keys_->client().source().core->set_request_source(SourceOfMirror(writer_));
   CO_ASSIGN_OR_RETURN(std::unique_ptr<ChangedKeys> changes, ChangedKeys::Open());
   ChangeWriter writer(&runtime_, *keys_, std::move(changes), 2 * parts_.options->batch_bytes);
   CO_ASSIGN_OR_RETURN(last_, co_await Claim(writer));
@@ -145,7 +143,6 @@ TaskOr<uint64_t> SetMirror::Claim(ChangeWriter& writer) {
 }
 
 StatusTask SetMirror::SetFences(Fence::Phase phase) {
-  if (writer_ == 0) co_return absl::OkStatus();
   std::optional<Fence> wanted = parts_.fence;
   wanted->set_writer(writer_);
   wanted->set_phase(phase);

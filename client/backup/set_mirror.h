@@ -29,7 +29,6 @@ class SetMirror {
   struct Parts {
     Cluster* source;
     Cluster* target;
-    // Without a writer, the target is too old for fences.
     v1::Fence fence;
     const MirrorOptions* options;
     // Stores the copy() of all sets in the target's PD, and calls OnSaved.

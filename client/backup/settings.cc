@@ -53,10 +53,6 @@ StatusTask FollowKeyspace(Cluster& cluster, const v1::Contents& contents, pb::Pl
   co_return absl::OkStatus();
 }
 
-bool IsWithheld(const absl::Status& status) {
-  return absl::IsUnimplemented(status) || absl::IsPermissionDenied(status);
-}
-
 // What is left out because its keyspace is gone goes to `without_keyspace`.
 StatusTask ApplyTeams(Cluster& cluster, const v1::Settings& wanted, const v1::Settings& present,
                       std::vector<std::string>& applied,
@@ -107,10 +103,13 @@ StatusTask UpdateRights(Cluster& cluster, ReadableRights& rights) {
     // with the error type UNKNOWN.
     request.clear_known_version();
     response = co_await cluster.CallPd<auth::v1::GetResponse>(kGet, request);
-    if (absl::IsUnknown(response.status())) response = absl::UnimplementedError("there is no TLS");
+    if (absl::IsUnknown(response.status())) {
+      rights = {};
+      co_return absl::OkStatus();
+    }
   }
-  if (!IsWithheld(response.status())) CO_RETURN_IF_ERROR(response.status());
-  rights = {std::nullopt, !absl::IsUnimplemented(response.status())};
+  if (!absl::IsPermissionDenied(response.status())) CO_RETURN_IF_ERROR(response.status());
+  rights = {.state = std::nullopt, .is_withheld = true};
   co_return absl::OkStatus();
 }
 
@@ -136,7 +135,7 @@ TaskOr<std::vector<usage::v1::Quota>> ReadQuotas(Cluster& cluster) {
   const auto usage = co_await cluster.CallPd<usage::v1::GetUsageResponse>(
       "flotilla.usage.v1.Usage/GetUsage", request);
   std::vector<usage::v1::Quota> quotas;
-  if (IsWithheld(usage.status())) co_return quotas;
+  if (absl::IsPermissionDenied(usage.status())) co_return quotas;
   CO_RETURN_IF_ERROR(usage.status());
   for (const usage::v1::KeyspaceUsage& row : usage->keyspaces()) {
     if (row.has_quota()) quotas.push_back(row.quota());
@@ -155,7 +154,7 @@ StatusTask AddSettings(Cluster& cluster, v1::Contents& contents) {
   absl::StatusOr<v1::Jobs> jobs = absl::PermissionDeniedError("this client may not read the jobs");
   if (!absl::IsPermissionDenied(options.status())) jobs = co_await cluster.GetJobs();
   for (const absl::Status* status : {&options.status(), &rules.status(), &jobs.status()}) {
-    if (!IsWithheld(*status)) CO_RETURN_IF_ERROR(*status);
+    if (!absl::IsPermissionDenied(*status)) CO_RETURN_IF_ERROR(*status);
   }
   if (absl::IsPermissionDenied(options.status()))
     contents.add_left_out("options, placement rules and schedules, which a user may not read");
@@ -197,8 +196,7 @@ TaskOr<std::string> DescribeExposure(Cluster& cluster, const v1::Contents& conte
   CO_RETURN_IF_ERROR(co_await UpdateRights(cluster, rights));
   if (!rights.state.has_value()) {
     co_return std::string(
-        "the backup's cluster had users, but this one has no TLS or is too old for them, so every "
-        "client has all keys");
+        "the backup's cluster had users, but this one has no TLS, so every client has all keys");
   }
   const std::vector<std::string> gaps = auth::MissingRestrictions(
       contents.settings().rights(), *rights.state, cluster.runtime().clock().WallMillis() / 1000);

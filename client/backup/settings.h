@@ -13,7 +13,7 @@ namespace flotilla::backup {
 
 // A cluster's users and their rights, as far as the caller may see them.
 struct ReadableRights {
-  // Unset: the cluster has no TLS, is too old for users, or withholds them.
+  // Unset: the cluster has no TLS, or withholds them.
   std::optional<auth::v1::State> state;
   bool is_withheld = false;
 };
@@ -23,7 +23,7 @@ StatusTask UpdateRights(Cluster& cluster, ReadableRights& rights);
 StatusTask AwaitRights(Cluster& cluster);
 TaskOr<std::vector<usage::v1::Quota>> ReadQuotas(Cluster& cluster);
 
-// It leaves out what this PD is too old to have. What the caller may not see is named as left out.
+// What the caller may not see is named as left out.
 StatusTask AddSettings(Cluster& cluster, v1::Contents& contents);
 
 // The parts of a cluster that a backup with these contents, or its restore, does not carry over.

@@ -105,11 +105,6 @@ void SettingsMirror::ReturnFrom(const v1::Mirror& earlier) {
 TaskOr<SettingsMirror::Report> SettingsMirror::Follow(const Keyspaces& keyspaces,
                                                       const v1::Contents& present) {
   report_ = {};
-  if (!may_change_ && parts_.fence.writer() != 0) {
-    const absl::Status allowed = co_await parts_.target->Check(features::kStandbyRights);
-    if (IsOutage(allowed)) co_return allowed;
-    may_change_ = allowed.ok();
-  }
   absl::Status status = co_await FollowRights(keyspaces);
   CO_RETURN_IF_ERROR(Note("the users", status));
   status = co_await FollowQuotas(keyspaces);
@@ -131,14 +126,12 @@ absl::Status SettingsMirror::Note(const std::string& what, const absl::Status& s
 }
 
 std::string SettingsMirror::WhyNoRights() const {
-  if (!target_.state.has_value())
-    return "the standby has no TLS or is too old, so every client has all its keys";
+  if (!target_.state.has_value()) return "the standby has no TLS, so every client has all its keys";
   // The target may serve other teams, whose users have the same names.
   if (parts_.options->scope.keyspace.has_value())
     return "only one keyspace is mirrored, so the standby's own apply";
   if (source_.is_withheld)
     return "the mirror lacks the role admin in the source, so the standby's own apply";
-  if (!may_change_) return "the standby's upgrade is not complete, so its own apply";
   return "";
 }
 
@@ -199,11 +192,6 @@ void SettingsMirror::NameOwnPrincipals() {
 
 StatusTask SettingsMirror::FollowQuotas(const Keyspaces& keyspaces) {
   CO_ASSIGN_OR_RETURN(const auto wanted, co_await ReadQuotas(*parts_.source));
-  if (!may_change_) {
-    if (!wanted.empty())
-      report_.left_out.emplace_back("quotas: the standby's upgrade is not complete");
-    co_return absl::OkStatus();
-  }
   CO_ASSIGN_OR_RETURN(const auto present, co_await ReadQuotas(*parts_.target));
   for (const auto& entry : keyspaces) {
     const std::string& name = entry.first;

@@ -52,8 +52,6 @@ class SettingsMirror {
   absl::Status Note(const std::string& what, const absl::Status& status);
 
   const SetMirror::Parts& parts_;
-  // Whether the target's cluster version lets a promotion shut these changes out.
-  bool may_change_ = false;
   // The target has no users, groups or issuers of its own.
   bool replaces_all_ = false;
   ReadableRights source_;

@@ -24,9 +24,6 @@ bool IsTemporary(const absl::Status& status) {
 }
 
 absl::Status Explained(const absl::Status& status) {
-  if (absl::IsUnimplemented(status)) {
-    return absl::UnimplementedError("feeds need stores of release 0.3.0");
-  }
   if (!errors::Is(status, errors::kHistoryLost) && !errors::Is(status, errors::kSnapshotTooOld)) {
     return status;
   }

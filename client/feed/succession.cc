@@ -10,15 +10,7 @@ namespace flotilla::feed {
 void AskSuccession(pdclient::PdClient& pd, keyspace::v1::GetSuccessionRequest request,
                    pdclient::Callback<Succession> done) {
   pd.CallMethod<keyspace::v1::GetSuccessionRequest, Succession>(
-      "flotilla.keyspace.v1.KeyspaceAdmin/GetSuccession", std::move(request),
-      [done = std::move(done)](absl::StatusOr<Succession> succession) mutable {
-        // Every caller may make this call, so only a PD that does not know it denies it.
-        const absl::Status status = succession.status();
-        if (absl::IsUnimplemented(status) || absl::IsPermissionDenied(status)) {
-          succession = Succession();
-        }
-        std::move(done)(std::move(succession));
-      });
+      "flotilla.keyspace.v1.KeyspaceAdmin/GetSuccession", std::move(request), std::move(done));
 }
 
 absl::Status CheckSameKeyspace(const Succession& succession, uint64_t after) {

@@ -13,7 +13,6 @@ namespace flotilla::feed {
 
 using Succession = keyspace::v1::GetSuccessionResponse;
 
-// The response is empty if PD is older than release 0.4.0.
 void AskSuccession(pdclient::PdClient& pd, keyspace::v1::GetSuccessionRequest request,
                    pdclient::Callback<Succession> done);
 

@@ -47,8 +47,7 @@ constexpr int kMaxSplitReportTimes = 50;
 
 template <typename Response, typename Request>
 absl::StatusOr<Response> CallMembership(PdClient* pd, const std::string& method, Request request) {
-  return CallPd<Response>(pd, "flotilla.membership.v1.Membership/" + method, std::move(request),
-                          "changes of its members");
+  return CallPd<Response>(pd, "flotilla.membership.v1.Membership/" + method, std::move(request));
 }
 
 void AfterSplitReports(Core* core, pdclient::StatusCallback done) {
@@ -361,18 +360,11 @@ absl::StatusOr<audit::v1::GetEntriesResponse> Admin::AuditLog(size_t limit, uint
       request.set_limit(static_cast<uint32_t>(std::min<size_t>(limit - count, UINT32_MAX)));
     ASSIGN_OR_RETURN(auto page, CallPd<audit::v1::GetEntriesResponse>(
                                     pd_, "flotilla.audit.v1.AuditLog/GetEntries", request));
-    // An older PD has one trail, without gaps, and ignores `after_id`.
-    const uint64_t latest = page.entries().empty() ? 0 : page.entries(0).id();
-    if (is_first) log.set_last_id(page.has_last_id() ? page.last_id() : latest);
+    if (is_first) log.set_last_id(page.last_id());
     log.set_dropped_id(page.dropped_id());
-    if (page.entries().empty()) {
-      if (!page.has_last_id() && !is_first) log.set_dropped_id(request.before_id() - 1);
-      return log;
-    }
+    if (page.entries().empty()) return log;
     request.set_before_id(page.entries().rbegin()->id());
-    for (audit::v1::Entry& entry : *page.mutable_entries()) {
-      if (entry.id() > after_id) *log.add_entries() = std::move(entry);
-    }
+    for (audit::v1::Entry& entry : *page.mutable_entries()) *log.add_entries() = std::move(entry);
     const bool is_full = limit > 0 && static_cast<size_t>(log.entries_size()) >= limit;
     if (is_full || request.before_id() - 1 <= after_id) return log;
   }
@@ -380,7 +372,7 @@ absl::StatusOr<audit::v1::GetEntriesResponse> Admin::AuditLog(size_t limit, uint
 
 absl::StatusOr<usage::v1::GetUsageResponse> Admin::Usage() {
   return CallPd<usage::v1::GetUsageResponse>(pd_, "flotilla.usage.v1.Usage/GetUsage",
-                                             usage::v1::GetUsageRequest(), "usage and quotas");
+                                             usage::v1::GetUsageRequest());
 }
 
 absl::StatusOr<pdpb::Region> RegionAdmin::HolderOf(std::string_view request_key) {

@@ -27,8 +27,7 @@ namespace flotilla::client {
 // The members of PD, their lag, and the leader (proto/flotilla/membership.proto).
 //
 // Every call waits for its answer: never on a thread of the client's. Thread-safe. NotFound: there
-// is no such member; Unknown: why it cannot be done now; Unimplemented: this PD is older than these
-// calls.
+// is no such member; Unknown: why it cannot be done now.
 class PdMembers {
  public:
   // `pd` must outlive it.

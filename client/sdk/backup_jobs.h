@@ -1,7 +1,6 @@
 // What PD knows of backups, as tools see it (proto/flotilla/backup_jobs.proto).
 //
-// Every call waits for its answer: never on a thread of the client's. Thread-safe. Unimplemented:
-// this PD is older than these calls.
+// Every call waits for its answer: never on a thread of the client's. Thread-safe.
 #ifndef FLOTILLA_CLIENT_SDK_BACKUP_JOBS_H_
 #define FLOTILLA_CLIENT_SDK_BACKUP_JOBS_H_
 

@@ -103,9 +103,7 @@ struct BatchPutSpec : StoreCall<&methods::kRawBatchPut> {
     kvrpcpb::KvPair* pair = request.add_pairs();
     pair->set_key(item.key);
     pair->set_value(item.value);
-    // Servers read `ttls`; older ones `ttl`, which is the same for all pairs here.
     request.add_ttls(item.ttl_seconds);
-    request.set_ttl(item.ttl_seconds);
   }
   static absl::Status Merge(const KeyCodec&, Response&, Result&) { return absl::OkStatus(); }
 };

@@ -46,14 +46,13 @@ class DataSetClient {
  public:
   virtual ~DataSetClient() = default;
 
-  // RawClient::ScanAsync with TTLs. Stores of release 0.1.0 have to be asked for each key's:
-  // without `needs_ttls` they are left out there.
-  virtual void ScanTimedAsync(Range range, ScanOptions options, bool needs_ttls,
+  // RawClient::ScanAsync with TTLs.
+  virtual void ScanTimedAsync(Range range, ScanOptions options,
                               RawClient::Callback<TimedPairs> callback) = 0;
   // RawClient::BatchPutAsync with a TTL for each pair; that of `options` does not count.
   virtual void BatchPutTimedAsync(TimedPairs pairs, WriteOptions options,
                                   RawClient::StatusCallback callback) = 0;
-  // Computed by the stores. Unimplemented: one of them is of release 0.1.0.
+  // Computed by the stores.
   virtual void SumAsync(Range range, CallOptions options,
                         RawClient::Callback<RangeSums> callback) = 0;
   // Computes the sums of one pair in the same way as the stores.

@@ -1,8 +1,7 @@
 // Garbage collection of transactional data, as tools see it (proto/flotilla/gc.proto).
 //
 // Every call waits for its answer: never on a thread of the client's. Thread-safe. InvalidArgument
-// names a value with its limit, Unknown why it cannot be done now; Unimplemented: this PD is older
-// than these calls.
+// names a value with its limit, Unknown why it cannot be done now.
 #ifndef FLOTILLA_CLIENT_SDK_GC_ADMIN_H_
 #define FLOTILLA_CLIENT_SDK_GC_ADMIN_H_
 

@@ -29,17 +29,12 @@ using BatchResponse = rpc::BatchClient::Response;
 constexpr size_t kLargeBytes = 8 << 20;
 // What a request has besides its log entry, at most.
 constexpr size_t kContextBytes = 1 << 10;
-// Stores of release 0.1.0 accept no larger messages.
-constexpr uint64_t kOldLimit = (64 << 20) - kContextBytes;
 constexpr env::Duration kOpenTimeout = std::chrono::seconds(5);
 constexpr env::Duration kSecondProbeDelay = std::chrono::milliseconds(100);
 
 // What becomes of a write of `bytes` at a store that answered with its limits.
 absl::Status CheckSize(size_t bytes, const absl::Status& answer, uint64_t limit) {
-  // An old store with TLS treats unknown methods as admin calls: PermissionDenied.
-  const bool is_old = absl::IsUnimplemented(answer) || absl::IsPermissionDenied(answer);
-  if (!answer.ok() && !is_old) return answer;
-  if (is_old) limit = kOldLimit;
+  if (!answer.ok()) return answer;
   if (bytes <= limit + kContextBytes) return absl::OkStatus();
   const std::string text =
       fmt::format("the write is {} bytes, the store's limit is {} (raft.max-entry)", bytes, limit);

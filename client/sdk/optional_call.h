@@ -12,7 +12,7 @@
 
 namespace flotilla::client {
 
-// PermissionDenied: PD would refuse `method`. A PD that is too old for the question gives OK.
+// PermissionDenied: PD would refuse `method`.
 inline void CheckMayCall(pdclient::PdClient& pd, const std::string& method,
                          pdclient::StatusCallback done) {
   auth::v1::CheckCallRequest request;
@@ -24,10 +24,7 @@ inline void CheckMayCall(pdclient::PdClient& pd, const std::string& method,
         if (answer.ok() && answer->is_refused()) {
           return std::move(done)(absl::PermissionDeniedError("this client may not call " + method));
         }
-        // With TLS, release 0.1.0 takes an unknown method for one of administrators.
-        const bool is_old =
-            absl::IsUnimplemented(answer.status()) || absl::IsPermissionDenied(answer.status());
-        std::move(done)(is_old ? absl::OkStatus() : answer.status());
+        std::move(done)(answer.status());
       });
 }
 

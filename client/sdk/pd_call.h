@@ -1,4 +1,4 @@
-// A blocking call of a method that the PD of an older release may lack.
+// A blocking call of any unary method of PD. Never on a thread of the client's.
 #ifndef FLOTILLA_CLIENT_SDK_PD_CALL_H_
 #define FLOTILLA_CLIENT_SDK_PD_CALL_H_
 
@@ -7,16 +7,11 @@
 
 namespace flotilla::client {
 
-// Unimplemented, naming `feature` or else the method: this PD is older than the method.
 template <typename Response, typename Request>
-absl::StatusOr<Response> CallPd(pdclient::PdClient* pd, std::string_view method, Request request,
-                                std::string_view feature = "") {
+absl::StatusOr<Response> CallPd(pdclient::PdClient* pd, std::string_view method, Request request) {
   pdclient::Waiter<Response> waiter;
   pd->CallMethod<Request, Response>(method, std::move(request), waiter.callback());
-  absl::StatusOr<Response> response = waiter.Wait();
-  if (!absl::IsUnimplemented(response.status())) return response;
-  return absl::UnimplementedError("this PD is older than the command: it does not support " +
-                                  std::string(feature.empty() ? method : feature));
+  return waiter.Wait();
 }
 
 }  // namespace flotilla::client

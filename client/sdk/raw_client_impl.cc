@@ -3,7 +3,6 @@
 #include <spdlog/fmt/fmt.h>
 
 #include <algorithm>
-#include <atomic>
 #include <functional>
 #include <utility>
 
@@ -42,12 +41,6 @@ absl::Status CheckWrite(std::string_view key, const WriteOptions& options) {
   return CheckTtl(options.ttl);
 }
 
-// A store of release 0.1.0 does not implement the calls for data sets; with TLS it treats them as
-// admin calls.
-bool IsUnknownToStore(const absl::Status& status) {
-  return absl::IsUnimplemented(status) || absl::IsPermissionDenied(status);
-}
-
 constexpr auto kByKey = [](const auto& a, const auto& b) { return a.key < b.key; };
 
 TimedPairs WithTtl(RawClient::Pairs pairs, uint64_t ttl) {
@@ -72,14 +65,15 @@ bool BeginCall(Core* core, absl::Status checked, Callback& callback) {
   return false;
 }
 
-// Operations end with a status and a result. This end gives `callback` the status alone.
+// Returns a handler for the end of an operation that passes only its status to `callback`.
 auto StatusTo(RawClient::StatusCallback callback) {
   return [callback = std::move(callback)](absl::Status status, const auto&) mutable {
     std::move(callback)(std::move(status));
   };
 }
 
-// This one gives it the failure, or what `read` makes of the result.
+// Returns a handler for the end of an operation that passes its failure to `callback`, or else its
+// result as `read` converts it.
 template <typename Callback, typename Read = std::identity>
 auto ResultTo(Callback callback, Read read = {}) {
   return [callback = std::move(callback), read](absl::Status status, auto&& result) mutable {
@@ -200,72 +194,6 @@ void CallScan(Core* core, Range range, ScanOptions options,
   op->Start();
 }
 
-// Adds the TTLs to the pairs of a scan, with one request per key: for stores of release 0.1.0,
-// whose scans do not return TTLs.
-//
-// Owns itself: it is made by new and gone after the callback.
-class TtlLookup {
- public:
-  // `client` must outlive it.
-  TtlLookup(RawClient* client, TimedPairs pairs, CallOptions options,
-            RawClient::Callback<TimedPairs> callback)
-      : client_(client),
-        options_(options),
-        callback_(std::move(callback)),
-        pairs_(std::move(pairs)),
-        errors_(pairs_.size()) {}
-
-  // Asks for the next keys; ends in the callback, maybe before it returns.
-  void Start() {
-    const size_t begin = next_;
-    next_ = std::min(pairs_.size(), begin + kRequestsAtATime);
-    if (begin == next_) return Finish();
-    const size_t end = next_;
-    awaited_.store(end - begin + 1);
-    for (size_t i = begin; i < end; ++i) {
-      client_->GetTtlAsync(pairs_[i].key, options_,
-                           [this, i](absl::StatusOr<std::optional<std::chrono::seconds>> ttl) {
-                             OnTtl(i, ttl);
-                             OnAnswer();
-                           });
-    }
-    OnAnswer();
-  }
-
- private:
-  static constexpr size_t kRequestsAtATime = 256;
-
-  void OnTtl(size_t i, const absl::StatusOr<std::optional<std::chrono::seconds>>& ttl) {
-    errors_[i] = ttl.status();
-    if (!ttl.ok()) return;
-    // A key that went away since the scan read it had no more than that.
-    pairs_[i].ttl_seconds = ttl->has_value() ? static_cast<uint64_t>((*ttl)->count()) : 1;
-  }
-
-  void OnAnswer() {
-    if (awaited_.fetch_sub(1) == 1) Start();
-  }
-
-  void Finish() {
-    RawClient::Callback<TimedPairs> callback = std::move(callback_);
-    TimedPairs pairs = std::move(pairs_);
-    absl::Status status;
-    for (const absl::Status& error : errors_) status.Update(error);
-    delete this;
-    if (!status.ok()) return std::move(callback)(std::move(status));
-    std::move(callback)(std::move(pairs));
-  }
-
-  RawClient* const client_;
-  const CallOptions options_;
-  RawClient::Callback<TimedPairs> callback_;
-  TimedPairs pairs_;
-  std::vector<absl::Status> errors_;  // By pair.
-  size_t next_ = 0;
-  // Answers of this round, and one for the thread that begins it.
-  std::atomic<size_t> awaited_{0};
-};
-
 }  // namespace
 
 RawClientImpl::~RawClientImpl() {
@@ -373,21 +301,9 @@ void RawClientImpl::ScanAsync(Range range, ScanOptions options, Callback<Pairs> 
   CallScan<KeyValue>(core_, std::move(range), options, std::move(callback));
 }
 
-void RawClientImpl::ScanTimedAsync(Range range, ScanOptions options, bool needs_ttls,
+void RawClientImpl::ScanTimedAsync(Range range, ScanOptions options,
                                    Callback<TimedPairs> callback) {
-  auto on_timed = [this, range, options, needs_ttls,
-                   callback = std::move(callback)](absl::StatusOr<TimedPairs> pairs) mutable {
-    if (!IsUnknownToStore(pairs.status())) return std::move(callback)(std::move(pairs));
-    auto on_plain = [this, options, needs_ttls,
-                     callback = std::move(callback)](absl::StatusOr<Pairs> pairs) mutable {
-      if (!pairs.ok()) return std::move(callback)(pairs.status());
-      TimedPairs timed = WithTtl(*std::move(pairs), 0);
-      if (!needs_ttls) return std::move(callback)(std::move(timed));
-      (new TtlLookup(this, std::move(timed), {options.timeout}, std::move(callback)))->Start();
-    };
-    ScanAsync(std::move(range), options, std::move(on_plain));
-  };
-  CallScan<TimedPair>(core_, std::move(range), options, std::move(on_timed));
+  CallScan<TimedPair>(core_, std::move(range), options, std::move(callback));
 }
 
 void RawClientImpl::DeleteRangeAsync(Range range, CallOptions options, StatusCallback callback) {
@@ -401,12 +317,8 @@ void RawClientImpl::ChecksumAsync(Range range, CallOptions options, Callback<Che
 }
 
 void RawClientImpl::SumAsync(Range range, CallOptions options, Callback<RangeSums> callback) {
-  auto on_done = [done = ResultTo(std::move(callback))](absl::Status status,
-                                                        RangeSums sums) mutable {
-    if (IsUnknownToStore(status)) status = absl::UnimplementedError(status.message());
-    done(std::move(status), sums);
-  };
-  CallOnRange(core_, Operation::kChecksum, range, options, &SumRawRanges, std::move(on_done));
+  CallOnRange(core_, Operation::kChecksum, range, options, &SumRawRanges,
+              ResultTo(std::move(callback)));
 }
 
 std::string RawClientImpl::MetricsText() const {

@@ -53,8 +53,7 @@ class RawClientImpl final : public RawClient, public DataSetClient {
                                 std::vector<GroupMutation> mutations, CallOptions options,
                                 Callback<GroupCasResult> callback) override;
 
-  void ScanTimedAsync(Range range, ScanOptions options, bool needs_ttls,
-                      Callback<TimedPairs> callback) override;
+  void ScanTimedAsync(Range range, ScanOptions options, Callback<TimedPairs> callback) override;
   void BatchPutTimedAsync(TimedPairs pairs, WriteOptions options, StatusCallback callback) override;
   void SumAsync(Range range, CallOptions options, Callback<RangeSums> callback) override;
   RangeSums SumOf(std::string_view key, std::string_view value) const override;

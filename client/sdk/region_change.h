@@ -45,7 +45,7 @@ class RegionChange {
   absl::StatusOr<bool> Look();
 
   // The region once it was changed, before anything else changes it again. nullopt: there was
-  // nothing to do, or this PD is older than the answer.
+  // nothing to do.
   const std::optional<pdpb::Region>& result() const { return result_; }
 
  private:

@@ -26,7 +26,6 @@
 
 namespace flotilla::client {
 
-// Stores of release 0.1.0 do not know it.
 inline constexpr StoreMethod<kvrpcpb::RawScanRequest, dataset::v1::ScanResponse> kScanWithTtlMethod(
     "flotilla.dataset.v1.DataSets/Scan");
 

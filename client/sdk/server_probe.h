@@ -32,21 +32,19 @@ class ServerProbe {
   virtual absl::Status CheckHealth(const std::string& address) = 0;
 
   // For monitors, which ask many servers at once. Each calls back within about a second, on any
-  // thread; the callback must not block. Unimplemented: the store is of release 0.1.0.
+  // thread; the callback must not block.
   virtual void CheckHealthAsync(const std::string& address, pdclient::StatusCallback done) = 0;
   virtual void GetLoad(const std::string& address, const inspection::v1::GetLoadRequest& request,
                        pdclient::Callback<inspection::v1::GetLoadResponse> done) = 0;
   virtual void GetReplica(const std::string& address, RegionId region,
                           pdclient::Callback<inspection::v1::GetReplicaResponse> done) = 0;
-  // Of a store or a PD member. Unimplemented: it is older than release 0.4.0. A measurement, and a
-  // change, may take half a minute.
+  // Of a store or a PD member. A measurement, and a change, may take half a minute.
   virtual void GetEncryption(const std::string& address, bool measures,
                              pdclient::Callback<encryption::v1::Status> done) = 0;
   virtual void ChangeEncryption(const std::string& address,
                                 encryption::v1::ChangeRequest::Action action,
                                 pdclient::Callback<encryption::v1::Status> done) = 0;
-  // Of a store or a PD member. Unimplemented: it is older than release 0.4.0. A page may take ten
-  // seconds more than its profile.
+  // Of a store or a PD member. A page may take ten seconds more than its profile.
   virtual void GetVitals(const std::string& address,
                          pdclient::Callback<debug::v1::Vitals> done) = 0;
   virtual void GetPage(const std::string& address, const debug::v1::GetPageRequest& request,

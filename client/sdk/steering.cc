@@ -23,7 +23,7 @@ std::vector<T> ToVector(const google::protobuf::RepeatedPtrField<T>& items) {
 template <typename Response, typename Request>
 absl::StatusOr<Response> Steering::Ask(std::string_view method, Request request) {
   return CallPd<Response>(pd_, fmt::format("flotilla.steering.v1.Steering/{}", method),
-                          std::move(request), method);
+                          std::move(request));
 }
 
 absl::StatusOr<pb::Operator> Steering::Start(pb::StartOperatorRequest request) {

@@ -2,7 +2,7 @@
 //
 // Every call waits for its answer: never on a thread of the client's. Thread-safe. NotFound names
 // what does not exist, AlreadyExists what is in the way, InvalidArgument a value with its limit,
-// Unknown why it cannot be done now; Unimplemented: this PD is older than these calls.
+// Unknown why it cannot be done now.
 #ifndef FLOTILLA_CLIENT_SDK_STEERING_H_
 #define FLOTILLA_CLIENT_SDK_STEERING_H_
 

@@ -153,7 +153,7 @@ std::string PartnerText(const std::string& name) {
 
 std::vector<std::string> LeftKeyspacesOf(const backup::v1::Mirror& mirror) {
   std::vector<std::string> texts;
-  // A mirror before release 0.5.0 also leaves disabled keyspaces behind.
+  // A record without `names_left_out` also lists disabled keyspaces as left behind.
   const char* const state = mirror.names_left_out() ? "archived" : "disabled";
   for (const backup::v1::Mirror::Copy& left : mirror.left()) {
     texts.push_back(fmt::format(
@@ -173,8 +173,7 @@ std::vector<std::string> LeftOutBy(const backup::v1::Mirror& mirror) {
   if (mirror.names_left_out()) return {mirror.left_out().begin(), mirror.left_out().end()};
   return {
       "raw keys without history, disabled keyspaces, users, grants, revocations and quotas: the "
-      "mirror has only just "
-      "begun, or is older than release 0.5.0"};
+      "mirror has not recorded yet that it copies them"};
 }
 
 std::string MirrorsText(const backup::v1::GetJobsResponse& status) {

@@ -10,7 +10,6 @@
 
 #include "client/toolkit/table.h"
 #include "common/base/status_macros.h"
-#include "common/pdclient/waiter.h"
 #include "flotilla/client/transaction.h"
 
 namespace flotilla::toolkit {
@@ -57,12 +56,8 @@ absl::StatusOr<std::vector<client::Range>> CutByRegions(client::RegionAdmin& reg
 
 RangeReader::RangeReader(client::DataSetClient* client, std::vector<client::Range> parts,
                          Options options)
-    : RangeReader(
-          [client, options](const client::Range& range, const client::ScanOptions& page,
-                            client::RawClient::Callback<Pairs> done) {
-            client->ScanTimedAsync(range, page, options.needs_ttls, std::move(done));
-          },
-          std::move(parts), options) {}
+    : RangeReader(std::bind_front(&client::DataSetClient::ScanTimedAsync, client), std::move(parts),
+                  options) {}
 
 RangeReader::RangeReader(const client::Snapshot* snapshot, std::vector<client::Range> parts,
                          Options options)
@@ -165,30 +160,6 @@ void RangeReader::OnPage(const Scan& scan, absl::StatusOr<Pairs> pairs) {
   buffered_bytes_ += page.bytes;
   peak_bytes_ = std::max(peak_bytes_, buffered_bytes_);
   part.pages.push_back(std::move(page));
-}
-
-absl::StatusOr<client::RangeSums> SumRange(client::DataSetClient& client,
-                                           client::RegionAdmin& regions,
-                                           const client::Range& range) {
-  pdclient::Waiter<client::RangeSums> sums;
-  client.SumAsync(range, {}, sums.callback());
-  absl::StatusOr<client::RangeSums> answer = sums.Wait();
-  if (!absl::IsUnimplemented(answer.status())) return answer;
-  ASSIGN_OR_RETURN(std::vector<client::Range> parts, CutByRegions(regions, range));
-  RangeReader reader(&client, std::move(parts), {.order = RangeReader::Order::kAny});
-  return SumByReading(reader, [&client](const client::TimedPair& pair) {
-    return client.SumOf(pair.key, pair.value);
-  });
-}
-
-absl::StatusOr<client::RangeSums> SumByReading(
-    RangeReader& reader, const std::function<client::RangeSums(const client::TimedPair&)>& sum_of) {
-  client::RangeSums sums;
-  while (true) {
-    ASSIGN_OR_RETURN(const client::TimedPairs pairs, reader.NextPage());
-    if (pairs.empty()) return sums;
-    for (const client::TimedPair& pair : pairs) sums += sum_of(pair);
-  }
 }
 
 std::string SumsText(const client::RangeSums& sums) {

@@ -45,7 +45,6 @@ class RangeReader {
     Order order = Order::kByKey;
     size_t scans = 8;
     size_t buffer_bytes = 64 << 20;
-    bool needs_ttls = false;
   };
 
   // `parts` are in order and do not overlap. `client` must outlive the reader.
@@ -105,15 +104,6 @@ class RangeReader {
   size_t peak_bytes_ ABSL_GUARDED_BY(mutex_) = 0;
   absl::Status status_ ABSL_GUARDED_BY(mutex_);
 };
-
-// Count, size and checksums of a range: by the stores; where one of them cannot, by reading every
-// pair.
-absl::StatusOr<client::RangeSums> SumRange(client::DataSetClient& client,
-                                           client::RegionAdmin& regions,
-                                           const client::Range& range);
-// Sums all pairs that `reader` has left, each with `sum_of`.
-absl::StatusOr<client::RangeSums> SumByReading(
-    RangeReader& reader, const std::function<client::RangeSums(const client::TimedPair&)>& sum_of);
 
 // "3 keys, 10 B, checksum 0123456789abcdef".
 std::string SumsText(const client::RangeSums& sums);

@@ -191,7 +191,7 @@ absl::Status Backend::FollowUsers(client::Admin& admin) {
     // The command that has made the change waits for the next report.
     if (users_.version() != request.known_version()) poll_.next = clock_.Now();
   }
-  // An older PD has no users, and only an administrator's certificate may read them all.
+  // Only an administrator's certificate may read them all.
   return IsOutage(response.status()) ? response.status() : absl::OkStatus();
 }
 

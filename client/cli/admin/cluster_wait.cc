@@ -7,15 +7,9 @@
 namespace flotilla::cli {
 namespace {
 
-// Stores report to a new leader of PD at once, those of 0.1.0 within 10 s.
+// Stores report to a new leader of PD at once.
 constexpr env::Duration kReportPause = std::chrono::milliseconds(200);
 constexpr int kReportPauses = 15;
-constexpr int kSilentReleasePauses = 55;
-
-// How often to look again whether the store has reported.
-int ReportPauses(const metapb::Store& store) {
-  return store.git_hash().empty() ? kSilentReleasePauses : kReportPauses;
-}
 
 }  // namespace
 
@@ -26,8 +20,7 @@ absl::StatusOr<steering::v1::StoreDetail> AwaitStore(const CommandContext& conte
     if (!store.ok() || (store->state() != "up" && store->state() != "disconnected")) return store;
     const bool is_serving = context.session.probe().CheckHealth(store->store().address()).ok();
     if (!is_serving && store->state() == "up") store->set_state("unreachable");
-    const bool is_complete =
-        store->silent_ms() >= 0 || !is_serving || pauses >= ReportPauses(store->store());
+    const bool is_complete = store->silent_ms() >= 0 || !is_serving || pauses >= kReportPauses;
     if (is_complete || context.processes.Pause(kReportPause)) return store;
   }
 }
@@ -40,7 +33,7 @@ absl::StatusOr<toolkit::ClusterState> AwaitClusterState(CommandContext& context)
     if (!state.ok()) return state;
     const bool lacks_stores = absl::c_any_of(state->stores, [&](const toolkit::StoreState& store) {
       return !store.HasReported() && store.health.ok() && !store.store.physically_destroyed() &&
-             pauses < ReportPauses(store.store);
+             pauses < kReportPauses;
     });
     is_new = is_new || lacks_stores;
     // The leaders of regions report together with their stores.

@@ -89,7 +89,6 @@ Json DescribeUnresolved(client::Admin& admin, const Console& console, const gc::
 }
 
 std::string GcModeText(const GcStatus& status) {
-  if (!status.supported()) return "garbage collection needs the cluster version 0.2.0\n";
   if (status.tidb_since_ms() != 0) {
     return fmt::format("automatic GC is suspended since {} UTC, when TiDB registered; lag {}\n",
                        toolkit::UtcText(status.tidb_since_ms()),

@@ -32,12 +32,7 @@ Json OperatorsToJson(const Operators& operators) {
   return {{"operators", std::move(list)}};
 }
 
-// The operators' times are by PD's clock, which may differ from the one here. PD 0.1.0 does not
-// report its current time.
-int64_t PdNow(const CommandContext& context, const GetOperatorsResponse& response) {
-  return response.now_ms() > 0 ? response.now_ms() : context.clock.WallMillis();
-}
-
+// The operators' times are by PD's clock, which may differ from the one here.
 std::string AgeText(int64_t since_ms, int64_t now_ms) {
   return toolkit::HumanSeconds(std::max<int64_t>(0, now_ms - since_ms) / 1000);
 }
@@ -60,7 +55,7 @@ class OperatorListCommand final : public ResultCommand {
     toolkit::Table table({">ID", ">REGION", "WHAT", "PRIORITY", ">SINCE", "PROGRESS"});
     for (const Operator& op : found.running()) {
       table.AddRow({std::to_string(op.id()), std::to_string(op.region_id()), op.desc(),
-                    op.priority(), AgeText(op.began_at_ms(), PdNow(context, found)),
+                    op.priority(), AgeText(op.began_at_ms(), found.now_ms()),
                     toolkit::ProgressText(op)});
     }
     return Result{
@@ -94,7 +89,7 @@ class OperatorHistoryCommand final : public ResultCommand {
       std::string outcome(client::StatusText(op.status()));
       if (!op.end_reason().empty()) outcome += ": " + op.end_reason();
       table.AddRow({std::to_string(op.id()), std::to_string(op.region_id()), op.desc(),
-                    AgeText(op.ended_at_ms(), PdNow(context, found)) + " ago",
+                    AgeText(op.ended_at_ms(), found.now_ms()) + " ago",
                     AgeText(op.began_at_ms(), op.ended_at_ms()), std::move(outcome)});
     }
     Result result{OperatorsToJson(found.ended()), table.Take()};

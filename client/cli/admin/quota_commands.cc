@@ -60,7 +60,7 @@ absl::StatusOr<Result> ChangeQuota(CommandContext& context, const Quota& change)
   *request.mutable_change() = change;
   ASSIGN_OR_RETURN(const auto response,
                    client::CallPd<usage::v1::SetQuotaResponse>(
-                       &admin->pd(), "flotilla.usage.v1.Usage/SetQuota", request, "quotas"));
+                       &admin->pd(), "flotilla.usage.v1.Usage/SetQuota", request));
   const Quota& before = response.before();
   Quota after = before;
   after.MergeFrom(change);

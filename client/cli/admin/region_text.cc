@@ -30,9 +30,6 @@ std::string_view CheckText(repair::v1::Comparison::Agreement agreement) {
   }
 }
 
-// PD 0.1.0 reports only sizes; it is recognized by the missing target number of voters.
-bool HasTraffic(const steering::v1::RegionSize& figures) { return figures.wanted_voters() > 0; }
-
 // "350 (1.5 KiB)".
 std::string RateText(double keys, double bytes) {
   if (keys == 0 && bytes == 0) return "0";
@@ -94,12 +91,10 @@ Json RegionToJson(const client::KeyCodec& codec, const pdpb::Region& region, con
     json["approximate_bytes"] = figures.approximate_bytes();
     json["approximate_keys"] = figures.approximate_keys();
     for (const std::string& text : figures.violations()) json["violations"].push_back(text);
-    if (HasTraffic(figures)) {
-      json["written_bytes_per_second"] = figures.written_bytes_per_second();
-      json["written_keys_per_second"] = figures.written_keys_per_second();
-      json["read_bytes_per_second"] = figures.read_bytes_per_second();
-      json["read_keys_per_second"] = figures.read_keys_per_second();
-    }
+    json["written_bytes_per_second"] = figures.written_bytes_per_second();
+    json["written_keys_per_second"] = figures.written_keys_per_second();
+    json["read_bytes_per_second"] = figures.read_bytes_per_second();
+    json["read_keys_per_second"] = figures.read_keys_per_second();
   }
   if (const auto it = facts.checks.find(meta.id()); it != facts.checks.end()) {
     json["last_check"] = CheckText(it->second.agreement());
@@ -144,20 +139,18 @@ void AddRegionRow(toolkit::Table& table, const client::KeyCodec& codec, const pd
   const auto it = facts.figures.find(meta.id());
   const bool is_known = it != facts.figures.end();
   const steering::v1::RegionSize figures = is_known ? it->second : steering::v1::RegionSize();
-  const auto known = [](bool is_there, std::string text) {
-    return is_there ? std::move(text) : std::string("?");
+  const auto known = [is_known](std::string text) {
+    return is_known ? std::move(text) : std::string("?");
   };
-  const bool has_traffic = HasTraffic(figures);
-  table.AddRow({std::to_string(meta.id()), Shorten(BoundaryLabel(codec, meta.start_key(), console)),
-                Shorten(BoundaryLabel(codec, meta.end_key(), console)),
-                fmt::format("{}.{}", meta.region_epoch().conf_ver(), meta.region_epoch().version()),
-                known(is_known, toolkit::HumanBytes(figures.approximate_bytes())),
-                known(is_known, toolkit::WithCommas(figures.approximate_keys())),
-                known(has_traffic, RateText(figures.written_keys_per_second(),
-                                            figures.written_bytes_per_second())),
-                known(has_traffic,
-                      RateText(figures.read_keys_per_second(), figures.read_bytes_per_second())),
-                PeersText(region, facts.checks)});
+  table.AddRow(
+      {std::to_string(meta.id()), Shorten(BoundaryLabel(codec, meta.start_key(), console)),
+       Shorten(BoundaryLabel(codec, meta.end_key(), console)),
+       fmt::format("{}.{}", meta.region_epoch().conf_ver(), meta.region_epoch().version()),
+       known(toolkit::HumanBytes(figures.approximate_bytes())),
+       known(toolkit::WithCommas(figures.approximate_keys())),
+       known(RateText(figures.written_keys_per_second(), figures.written_bytes_per_second())),
+       known(RateText(figures.read_keys_per_second(), figures.read_bytes_per_second())),
+       PeersText(region, facts.checks)});
 }
 
 }  // namespace flotilla::cli

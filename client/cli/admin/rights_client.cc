@@ -8,7 +8,6 @@
 #include "client/sdk/pd_call.h"
 #include "client/toolkit/byte_text.h"
 #include "common/auth/rights.h"
-#include "common/base/release.h"
 #include "common/base/status_macros.h"
 #include "common/tls/guard.h"
 
@@ -23,7 +22,7 @@ absl::StatusOr<Response> CallAuth(CommandContext& context, const std::string& me
                                   Request request) {
   ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
   return client::CallPd<Response>(&admin->pd(), "flotilla.auth.v1.Auth/" + method,
-                                  std::move(request), "users and grants");
+                                  std::move(request));
 }
 
 absl::Status AwaitSpread(CommandContext& context, uint64_t version) {
@@ -63,19 +62,13 @@ absl::Status ChangeRights(CommandContext& context, auth::v1::RightsChange change
 
 absl::Status SetFetchedIssuer(CommandContext& context, const auth::v1::RightsChange& change) {
   using Status = auth::v1::GetStatusResponse;
-  const auto ask = [&context] {
-    return CallAuth<Status>(context, "GetStatus", auth::v1::GetStatusRequest());
-  };
-  // An older PD would ignore the source.
-  const absl::Status known = ask().status();
-  if (!known.ok()) return absl::IsUnimplemented(known) ? features::kIssuerUrls.Refusal() : known;
   RETURN_IF_ERROR(ChangeRights(context, change));
   Status status;
   const auto own = [&] {
     return std::ranges::find(status.fetches(), change.issuer().name(), &Status::Fetch::issuer);
   };
   const auto has_tried = [&]() -> absl::StatusOr<bool> {
-    ASSIGN_OR_RETURN(status, ask());
+    ASSIGN_OR_RETURN(status, CallAuth<Status>(context, "GetStatus", auth::v1::GetStatusRequest()));
     return own() != status.fetches().end();
   };
   RETURN_IF_ERROR(

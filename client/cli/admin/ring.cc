@@ -181,10 +181,7 @@ absl::StatusOr<Ring> LoadRing(client::Admin& admin, std::string_view keyspace,
   if (counting != nullptr) {
     ASSIGN_OR_RETURN(sources.sizes, CountRegions(*counting, sources.regions));
   } else {
-    auto sizes = admin.steering().RegionSizes(range);
-    // The ring can be seen without them.
-    if (!sizes.ok() && !absl::IsUnimplemented(sizes.status())) return sizes.status();
-    if (sizes.ok()) sources.sizes = *std::move(sizes);
+    ASSIGN_OR_RETURN(sources.sizes, admin.steering().RegionSizes(range));
   }
   return MakeRing(std::string(keyspace), sources);
 }
@@ -226,17 +223,12 @@ absl::StatusOr<RingPlan> LoadPlan(client::Admin& admin, const Ring& ring,
   request.set_keyspace_id(ring.keyspace_id.value());
   request.set_added_weight(change.added_weight.value_or(0));
   request.set_removed_store(change.removed_store.value_or(0));
-  const auto planned = admin.steering().RingPlan(std::move(request));
-  if (absl::IsUnimplemented(planned.status())) {
-    return absl::UnimplementedError(
-        "this PD cannot plan moves: upgrade PD to use --add and --without");
-  }
-  RETURN_IF_ERROR(planned.status());
+  ASSIGN_OR_RETURN(const auto planned, admin.steering().RingPlan(std::move(request)));
   // PD may have finished after `ring` was read.
   if (ring.parts.size() < ring.arcs) {
     return absl::FailedPreconditionError("no plan yet: the arcs are still being cut");
   }
-  return ApplyPlan(ring, change, *planned);
+  return ApplyPlan(ring, change, planned);
 }
 
 }  // namespace flotilla::cli

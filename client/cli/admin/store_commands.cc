@@ -356,9 +356,9 @@ class StoreRemoveCommand final : public OneStoreCommand {
     client::Steering& steering = admin->steering();
     ASSIGN_OR_RETURN(const StoreDetail before, steering.StoreById(StoreId(id())));
     if (!cancel_) {
-      // It is only advice, and a PD of 0.1.0 has no rules.
+      // It is only advice.
       const absl::Status checked = WarnOfLastInZone(context.console, steering, before);
-      if (!checked.ok() && !absl::IsUnimplemented(checked)) {
+      if (!checked.ok()) {
         context.console.err << "warning: cannot check whether it is the last store of its zone: "
                             << checked.message() << '\n';
       }

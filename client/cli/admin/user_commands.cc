@@ -190,20 +190,18 @@ class PrincipalDeleteCommand final : public ResultCommand {
     change.mutable_remove()->set_is_group(is_group_);
     change.mutable_remove()->set_forgets_name(forgets_);
     RETURN_IF_ERROR(ChangeRights(context, std::move(change)));
-    if (!is_group_) RETURN_IF_ERROR(WarnIfForgotten(context));
+    if (forgets_) RETURN_IF_ERROR(WarnOfForgottenName(context));
     return Result{{{"name", name_}}, fmt::format("deleted {}\n", what)};
   }
 
-  absl::Status WarnIfForgotten(CommandContext& context) const {
+  absl::Status WarnOfForgottenName(CommandContext& context) const {
     ASSIGN_OR_RETURN(const auth::v1::State state, LoadRights(context));
-    if (std::ranges::count(state.head().deleted_users(), name_) > 0) return absl::OkStatus();
     const bool is_enforced = state.head().settings().mode() == auth::v1::Settings::ENFORCE;
     context.console.err << fmt::format(
-        "flotilla: PD does not keep the name {}{}. A certificate with this name that is not "
+        "flotilla: PD does not keep the name {}. A certificate with this name that is not "
         "revoked now has the grants of another user that it names{}. To keep it out, revoke it, or "
         "create the user again without grants\n",
-        name_, forgets_ ? "" : " before cluster version 0.5.0",
-        is_enforced ? "" : ", or all keys if it has the role client");
+        name_, is_enforced ? "" : ", or all keys if it has the role client");
     return absl::OkStatus();
   }
 

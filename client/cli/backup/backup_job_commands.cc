@@ -164,10 +164,6 @@ class SetScheduleCommand final : public ArchiveCommand {
     ASSIGN_OR_RETURN(backup::Cluster cluster, Connect(context, runtime));
     RETURN_IF_ERROR(runtime.Run(cluster.ListSets(scope)).status());
     if (has_log_) RETURN_IF_ERROR(runtime.Run(backup::ListSetsWithFeeds(cluster, scope)).status());
-    // An older PD would store these options and ignore them.
-    if (has_log_ || keep_seconds_ + limit_seconds_ > 0) {
-      RETURN_IF_ERROR(runtime.Run(cluster.Check(features::kScheduleOptions)));
-    }
     ASSIGN_OR_RETURN(const backup::v1::GetJobsResponse status, client::GetBackupJobs(admin->pd()));
     // Deployment scripts set the same schedule again and again. After a failure it means a retry.
     for (const backup::v1::ScheduleState& state : status.jobs().schedules()) {

@@ -120,9 +120,9 @@ class RestoreCommand final : public ArchiveCommand {
     ASSIGN_OR_RETURN(backup::Original original, std::move(chosen));
     const backup::Manifest& manifest = original.manifest;
     if ((applies_settings_ || has_no_keys_) && !manifest.contents.has_settings()) {
-      return absl::FailedPreconditionError(
-          fmt::format("backup {} has no settings, because it is older than release 0.4.0",
-                      manifest.summary.id()));
+      return absl::FailedPreconditionError(fmt::format(
+          "backup {} has no settings; restore it without --settings and --only-settings",
+          manifest.summary.id()));
     }
     ASSIGN_OR_RETURN(backup::Cluster cluster, Connect(context, runtime));
     if (cancels_) {

@@ -85,7 +85,7 @@ class DumpCommand final : public ResultCommand {
       total = sums.checksum.keys;
     }
     ASSIGN_OR_RETURN(const std::unique_ptr<toolkit::RangeReader> reader,
-                     view.Read(range, {.scans = scans_, .needs_ttls = true}));
+                     view.Read(range, {.scans = scans_}));
     ProgressBar progress(console, context.clock, "dumped", total);
     std::unique_ptr<OutputFile> file;
     if (!output_.empty()) {

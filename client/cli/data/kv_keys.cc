@@ -91,22 +91,25 @@ absl::StatusOr<std::unique_ptr<toolkit::RangeReader>> KeyView::Read(
 }
 
 absl::StatusOr<client::RangeSums> KeyView::Sum(const client::Range& range, size_t scans) const {
-  if (!snapshot_) return toolkit::SumRange(*data_sets_, *regions_, range);
-  pdclient::Waiter<client::RangeSums> waiter;
-  client::SumSnapshot(source(), {range.start, range.end}, scans, waiter.callback());
-  absl::StatusOr<client::RangeSums> sums = waiter.Wait();
-  // With TLS, an older store takes an unknown method for one of administrators.
-  const bool is_unknown =
-      absl::IsUnimplemented(sums.status()) || absl::IsPermissionDenied(sums.status());
-  return is_unknown ? ReadAndSum(range, scans) : sums;
+  pdclient::Waiter<client::RangeSums> sums;
+  if (snapshot_) {
+    client::SumSnapshot(source(), {range.start, range.end}, scans, sums.callback());
+  } else {
+    data_sets_->SumAsync(range, {}, sums.callback());
+  }
+  return sums.Wait();
 }
 
 absl::StatusOr<client::RangeSums> KeyView::ReadAndSum(const client::Range& range,
                                                       size_t scans) const {
   ASSIGN_OR_RETURN(const std::unique_ptr<toolkit::RangeReader> reader,
                    Read(range, {.order = toolkit::RangeReader::Order::kAny, .scans = scans}));
-  return toolkit::SumByReading(*reader,
-                               [this](const client::TimedPair& pair) { return SumOf(pair); });
+  client::RangeSums sums;
+  while (true) {
+    ASSIGN_OR_RETURN(const client::TimedPairs pairs, reader->NextPage());
+    if (pairs.empty()) return sums;
+    for (const client::TimedPair& pair : pairs) sums += SumOf(pair);
+  }
 }
 
 client::RangeSums KeyView::SumOf(const client::TimedPair& pair) const {

@@ -59,8 +59,7 @@ class KeyView {
   absl::StatusOr<std::unique_ptr<toolkit::RangeReader>> Read(
       const client::Range& range, toolkit::RangeReader::Options options) const;
 
-  // The stores compute it, unless one of them is too old. `scans` is as for ReadAndSum, and bounds
-  // the regions of a snapshot that are summed at a time.
+  // The stores compute it. `scans` bounds the regions of a snapshot that are summed at a time.
   absl::StatusOr<client::RangeSums> Sum(const client::Range& range,
                                         size_t scans = toolkit::RangeReader::Options().scans) const;
   // Reads `scans` regions at a time.

@@ -117,8 +117,7 @@ class LeftOutSearch {
     } else if (errors::Is(has_keys.status(), errors::kApiVersionNotMatched)) {
       // PD lists keyspaces also if the stores serve API V1.
       has_keyspaces_ = false;
-    } else if (!absl::IsUnimplemented(has_keys.status())) {
-      // Stores of release 0.1.0 implement no transactions, and so hold no such keys.
+    } else {
       AddUnchecked(set.Name(), has_keys.status());
     }
   }

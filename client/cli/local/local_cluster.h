@@ -7,8 +7,8 @@
 // Ports from the base P: PD member i listens on P + i - 1; store i on P + 100 + i, and serves its
 // status page on P + 200 + i; a PD member serves its HTTP API where it serves all else.
 //
-// Up to 0.1.0 directories were numbered as the stores were started, and PD gave the ids: they may
-// differ there, and stay as they are.
+// Where cluster.json has no id for a store, PD has chosen it. The number in the directory's name
+// may then differ from the id, and stays as it is.
 #ifndef FLOTILLA_CLIENT_CLI_LOCAL_LOCAL_CLUSTER_H_
 #define FLOTILLA_CLIENT_CLI_LOCAL_LOCAL_CLUSTER_H_
 

@@ -1,7 +1,6 @@
 // The `flotilla web` that `flotilla up` runs beside a local cluster, on loopback.
 //
-//   DIR/web.json         its options and its process; not in cluster.json, because older releases
-//                        rewrite that file without the members that they do not know
+//   DIR/web.json         its options and its process
 //   DIR/logs/web.log     its output
 //   DIR/web/tokens       with TLS: it has the administrator's certificate, so it requires login
 //   DIR/web/admin-token  with TLS: the first token

@@ -1,10 +1,6 @@
 #include "client/sdk/range/piece_op.h"
 
-#include <string>
-
 #include "client/sdk/txn/engine.h"
-#include "common/base/bytes.h"
-#include "common/errors/errors.h"
 
 namespace flotilla::client {
 
@@ -18,17 +14,6 @@ RangeSource RangeSource::Of(boundary::TxnHandle* snapshot) {
   if (snapshot == nullptr) return {};
   txn::Services* const services = snapshot->session->services();
   return {&services->core(), services, snapshot->session->start_ts()};
-}
-
-absl::Status PieceOpBase::Explain(absl::Status status, const google::protobuf::Message& request) {
-  // With TLS, an older store takes an unknown method for one of administrators.
-  const bool may_be_unknown =
-      absl::IsUnimplemented(status) ||
-      (absl::IsPermissionDenied(status) && !errors::Is(status, errors::kPermissionDenied) &&
-       !errors::Is(FromAbsl(status.message()), errors::kPermissionDenied));
-  if (!may_be_unknown || request.GetTypeName().starts_with("kvrpcpb.")) return status;
-  return {status.code(),
-          std::string(FromAbsl(status.message())) + "; the store may be older than release 0.3.0"};
 }
 
 Reaction PieceOpBase::ReactTo(const errorpb::Error& error) const {

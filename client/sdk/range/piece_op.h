@@ -52,9 +52,6 @@ class PieceOpBase : public txn::TxnOpBase {
         span_(std::move(span)),
         is_raw_(source.transactions == nullptr) {}
 
-  // Adds to `status` that the store may be too old to know `request`, if that would explain it.
-  static absl::Status Explain(absl::Status status, const google::protobuf::Message& request);
-
   KeyRange span_;
 
  private:
@@ -93,7 +90,7 @@ class PieceOp : public PieceOpBase {
   std::string_view command_error() const final { return response_.error(); }
 
   void Finish(absl::Status status) final {
-    if (!status.ok()) return Conclude(Explain(std::move(status), request_));
+    if (!status.ok()) return Conclude(std::move(status));
     if constexpr (requires { response_.locks(); }) {
       const auto& locks = response_.locks();
       if (!locks.empty()) return ReadPast(request_.version(), {locks.begin(), locks.end()});

@@ -11,7 +11,6 @@
 namespace flotilla::client {
 namespace {
 
-// Stores of release 0.1.0 do not know these.
 constexpr StoreMethod<dataset::v1::ChecksumRequest, dataset::v1::ChecksumResponse> kHashRangeMethod(
     "flotilla.dataset.v1.DataSets/Checksum");
 constexpr StoreMethod<dataset::v1::TxnChecksumRequest, dataset::v1::ChecksumResponse>

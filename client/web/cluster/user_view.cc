@@ -51,7 +51,7 @@ absl::StatusOr<auth::v1::State> UsersSeenBy(const Backend& backend, const Login&
   ASSIGN_OR_RETURN(client::Admin* const admin, backend.admin());
   ASSIGN_OR_RETURN(auto response,
                    client::CallPd<auth::v1::GetResponse>(&admin->pd(), "flotilla.auth.v1.Auth/Get",
-                                                         auth::v1::GetRequest(), "users"));
+                                                         auth::v1::GetRequest()));
   return std::move(*response.mutable_state());
 }
 

@@ -75,9 +75,8 @@ absl::Status ExportRecords(const Request& request) {
   }
   ASSIGN_OR_RETURN(std::vector<client::Range> parts,
                    toolkit::CutByRegions(*keyspace.regions, range));
-  toolkit::RangeReader reader(
-      keyspace.data_sets, std::move(parts),
-      {.scans = kExportScans, .buffer_bytes = kExportBufferBytes, .needs_ttls = true});
+  toolkit::RangeReader reader(keyspace.data_sets, std::move(parts),
+                              {.scans = kExportScans, .buffer_bytes = kExportBufferBytes});
   return StreamPages(call, head, reader, arguments.form);
 }
 

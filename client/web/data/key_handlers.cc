@@ -132,7 +132,7 @@ void GetRawRecord(const Request& request, KeyRequest get) {
     RespondValue(request, get, std::move(rows->front().value), rows->front().ttl_seconds);
   };
   request.call->keyspace().data_sets->ScanTimedAsync(std::move(range), {.limit = 1},
-                                                     /*needs_ttls=*/true, std::move(done));
+                                                     std::move(done));
 }
 
 void GetTxnKey(const Request& request, KeyRequest get) {

@@ -78,7 +78,7 @@ class PageScan : public std::enable_shared_from_this<PageScan> {
                                       .key_only = arguments_.keys_only,
                                       .max_bytes = kMaxPageBytes - bytes_};
     if (snapshot_) return snapshot_->ScanAsync(cursor_.rest, options, Then(&PageScan::OnPairs));
-    request_.call->keyspace().data_sets->ScanTimedAsync(cursor_.rest, options, /*needs_ttls=*/true,
+    request_.call->keyspace().data_sets->ScanTimedAsync(cursor_.rest, options,
                                                         Then(&PageScan::OnRows));
   }
 

@@ -177,7 +177,7 @@ TEST_F(LogTest, TheListedGapsAreTheTimesThatARestoreRefuses) {
   const auto list = [this] { return ListGaps(*archive_, ListLogs(*archive_)->at(0)).value(); };
   const Gaps gaps = list();
   EXPECT_EQ(gaps.erased.size(), 2u);
-  EXPECT_EQ(gaps.unknown_until, 10u) << "the first segment is like those of release 0.4.0";
+  EXPECT_EQ(gaps.unknown_until, 10u) << "the first segment has no `gaps_since`";
   for (uint64_t time = 3; time <= 80; ++time) {
     const auto has_it = [time](const v1::Gap& gap) {
       return gap.first() <= time && time <= gap.last();

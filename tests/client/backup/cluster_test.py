@@ -278,7 +278,7 @@ class BackupTest(BackupCase):
         self.assertEqual([text.split()[0] for text in applied], ["option", "placement", "schedule"])
         self.assertEqual(new.run("placement", "rule", "list").stdout, old.run("placement", "rule", "list").stdout)
         self.assertEqual(new.cli("restore", self.folder, "--only-settings")["settings"], [])
-        self.assertIn("older than release 0.4.0", new.cli("restore", HERE / "format1", "--key-file", HERE / "format1/key",
+        self.assertIn("has no settings", new.cli("restore", HERE / "format1", "--key-file", HERE / "format1/key",
                                                           "--only-settings", code=1))
 
     def test_the_rule_of_a_missing_keyspace_holds_no_other_setting_up(self):

@@ -111,8 +111,6 @@ TEST(CliTest, RegionsAreListedWithTheirSizesAndTraffic) {
   EXPECT_THAT(cli.Run({"region", "list"}).out, HasSubstr("RECORDS"));
   cli.steering().unheard = {1};
   EXPECT_FALSE(cli.RunJson({"region", "show", "1"}).contains("approximate_keys")) << "not known";
-  cli.steering().has_sizes = false;
-  EXPECT_EQ(cli.Run({"region", "list"}).code, ExitCode::kOk) << "a PD of version 0.1.0";
 }
 
 TEST(CliTest, ASplitWaitsForRegionsThatPdDoesNotKnowYet) {

@@ -203,24 +203,21 @@ TEST_F(LoadDumpTest, OptionsOfOtherFormatsAreRefused) {
 }
 
 TEST_F(LoadDumpTest, TheTimeToLiveGoesThroughJsonLines) {
-  for (const bool knows_data_sets : {true, false}) {
-    if (!knows_data_sets) cli_.cluster().ForgetDataSets();
-    cli_.Run({"kv", "put", "eternal", "1"});
-    cli_.Run({"kv", "put", "session", "2", "--ttl", "600"});
-    const CliResult dump = cli_.Run({"kv", "dump", "--format", "jsonl"});
-    EXPECT_EQ(dump.out,
-              "{\"key\":\"eternal\",\"value\":\"1\"}\n"
-              "{\"key\":\"session\",\"value\":\"2\",\"ttl_seconds\":600}\n");
-    EXPECT_EQ(dump.err, "");
-    const CliResult tsv = cli_.Run({"kv", "dump"});
-    EXPECT_EQ(tsv.out, "eternal\t1\nsession\t2\n");
-    EXPECT_THAT(tsv.err, HasSubstr("1 key with a time to live, which is lost in tsv"));
-    EXPECT_EQ(cli_.Run({"kv", "delete", "--all"}).out, "deleted 2 keys\n");
-    EXPECT_EQ(cli_.Run({"kv", "load", "-", "--format", "jsonl", "--verify"}, dump.out).code,
-              ExitCode::kOk);
-    EXPECT_EQ(cli_.Run({"kv", "ttl", "session"}).out, "600 s\n");
-    EXPECT_EQ(cli_.Run({"kv", "ttl", "eternal"}).out, "no end\n");
-  }
+  cli_.Run({"kv", "put", "eternal", "1"});
+  cli_.Run({"kv", "put", "session", "2", "--ttl", "600"});
+  const CliResult dump = cli_.Run({"kv", "dump", "--format", "jsonl"});
+  EXPECT_EQ(dump.out,
+            "{\"key\":\"eternal\",\"value\":\"1\"}\n"
+            "{\"key\":\"session\",\"value\":\"2\",\"ttl_seconds\":600}\n");
+  EXPECT_EQ(dump.err, "");
+  const CliResult tsv = cli_.Run({"kv", "dump"});
+  EXPECT_EQ(tsv.out, "eternal\t1\nsession\t2\n");
+  EXPECT_THAT(tsv.err, HasSubstr("1 key with a time to live, which is lost in tsv"));
+  EXPECT_EQ(cli_.Run({"kv", "delete", "--all"}).out, "deleted 2 keys\n");
+  EXPECT_EQ(cli_.Run({"kv", "load", "-", "--format", "jsonl", "--verify"}, dump.out).code,
+            ExitCode::kOk);
+  EXPECT_EQ(cli_.Run({"kv", "ttl", "session"}).out, "600 s\n");
+  EXPECT_EQ(cli_.Run({"kv", "ttl", "eternal"}).out, "no end\n");
 }
 
 TEST_F(LoadDumpTest, ADumpTakesNoRequestAKey) {
@@ -307,17 +304,14 @@ TEST_F(LoadDumpTest, ADumpGoesWhereItIsSent) {
 }
 
 TEST_F(LoadDumpTest, AChecksumSeesSwappedValuesAndNumberedKeys) {
-  for (const bool knows_data_sets : {true, false}) {
-    if (!knows_data_sets) cli_.cluster().ForgetDataSets();
-    cli_.Run({"kv", "load", "-"}, "a\t1\nb\t2\n");
-    const Json before = cli_.RunJson({"kv", "checksum"});
-    EXPECT_EQ(before.dump(), cli_.RunJson({"kv", "checksum", "--read"}).dump());
-    cli_.Run({"kv", "load", "-"}, "a\t2\nb\t1\n");
-    const Json after = cli_.RunJson({"kv", "checksum"});
-    EXPECT_NE(before.at("checksum").get<std::string>(), after.at("checksum").get<std::string>());
-    EXPECT_EQ(before.at("crc64_xor").get<std::string>(), after.at("crc64_xor").get<std::string>());
-    EXPECT_EQ(after.at("keys").get<int64_t>(), 2);
-  }
+  cli_.Run({"kv", "load", "-"}, "a\t1\nb\t2\n");
+  const Json before = cli_.RunJson({"kv", "checksum"});
+  EXPECT_EQ(before.dump(), cli_.RunJson({"kv", "checksum", "--read"}).dump());
+  cli_.Run({"kv", "load", "-"}, "a\t2\nb\t1\n");
+  const Json after = cli_.RunJson({"kv", "checksum"});
+  EXPECT_NE(before.at("checksum").get<std::string>(), after.at("checksum").get<std::string>());
+  EXPECT_EQ(before.at("crc64_xor").get<std::string>(), after.at("crc64_xor").get<std::string>());
+  EXPECT_EQ(after.at("keys").get<int64_t>(), 2);
 }
 
 TEST_F(LoadDumpTest, VerifyFindsSwappedValues) {

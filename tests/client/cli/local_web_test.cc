@@ -87,7 +87,7 @@ TEST_F(LocalWebTest, EveryFurtherUpPrintsTheUrl) {
   EXPECT_EQ(Webs()[0].pid, 106) << "it kept running";
 }
 
-TEST_F(LocalWebTest, ItJoinsARunningClusterOfAnOlderRelease) {
+TEST_F(LocalWebTest, ItJoinsARunningClusterThatHasNoWebFile) {
   ASSERT_EQ(Up({"--no-web"}).code, ExitCode::kOk);
   ASSERT_TRUE(std::filesystem::remove(directory_ + "/web.json"));
   const CliResult up = Up();

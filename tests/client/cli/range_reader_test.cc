@@ -25,7 +25,7 @@ class ScanOnlyClient final : public client::DataSetClient {
 
   explicit ScanOnlyClient(size_t together) : together_(together) {}
 
-  void ScanTimedAsync(Range range, ScanOptions options, bool, Callback callback) override {
+  void ScanTimedAsync(Range range, ScanOptions options, Callback callback) override {
     if (answered_ >= together_) return Answer({range, options, std::move(callback)});
     held_.push_back({range, options, std::move(callback)});
     if (held_.size() < together_) return;

@@ -257,13 +257,5 @@ TEST_F(RegionSteeringTest, Usage) {
   EXPECT_THAT(help, HasSubstr("Exit codes"));
 }
 
-TEST_F(RegionSteeringTest, AnOlderPdIsNamedAsTheReason) {
-  cli_.cluster().SetSteering(nullptr);
-  const CliResult result = cli_.Run({"region", "scatter", "1"});
-  EXPECT_EQ(result.code, ExitCode::kFailed);
-  EXPECT_THAT(result.err, HasSubstr("this PD is older than the command"));
-  EXPECT_EQ(cli_.Run({"store", "list"}).code, ExitCode::kOk);
-}
-
 }  // namespace
 }  // namespace flotilla::cli

@@ -127,12 +127,12 @@ TEST(RingCommandTest, TheRingIsDrawnWithItsStores) {
   for (int i = 0; i < 50; ++i) cli.Run({"kv", "put", "key-" + std::to_string(i), "v"});
   const std::vector<pdpb::Region> regions = cli.cluster().regions();
   for (uint64_t i = 0; i < 6; ++i) {
-    AddPlannedMove(*cli.steering().ring_plan, regions[i].region().id(), i % 3 + 1, kNewStore);
+    AddPlannedMove(cli.steering().ring_plan, regions[i].region().id(), i % 3 + 1, kNewStore);
   }
   const CliResult result = cli.Run({"ring", "DEFAULT", "--add", "1"});
   EXPECT_EQ(cli.steering().ring_plan_request.keyspace_id(), 7u);
   EXPECT_EQ(cli.steering().ring_plan_request.added_weight(), 1);
-  cli.steering().ring_plan->Clear();
+  cli.steering().ring_plan.Clear();
   EXPECT_EQ(result.code, ExitCode::kOk) << result.err;
   EXPECT_THAT(result.out, HasSubstr("8 arcs"));
   EXPECT_THAT(result.out, HasSubstr("A      1       1  33.3 %  33.3 %  100.0 %"));
@@ -153,11 +153,13 @@ TEST(RingCommandTest, TheRingIsDrawnWithItsStores) {
   EXPECT_TRUE(json.at("plan").at("stores").back().at("id").is_null());
 }
 
-TEST(RingCommandTest, AnOlderPdTellsNoSizesButTheStoresCount) {
+TEST(RingCommandTest, TheStoresCountWhatPdHasNoSizesOf) {
   CliHarness cli(KeyCodec::V2(KeyspaceId(7), 8));
   cli.cluster().SplitArcs();
   cli.Run({"kv", "put", "k", "v"});
-  cli.steering().has_sizes = false;
+  for (const pdpb::Region& region : cli.cluster().regions()) {
+    cli.steering().unheard.insert(region.region().id());
+  }
   EXPECT_THAT(cli.Run({"ring", "DEFAULT"}).out, HasSubstr("--count lets them do it now"));
   const Json json = cli.RunJson({"ring", "DEFAULT", "--count"});
   EXPECT_EQ(json.at("stores")[0].at("keys").get<int64_t>(), 1);
@@ -168,18 +170,6 @@ TEST(RingCommandTest, APlanIsNotAppliedToARingThatWasReadBeforeItWasCut) {
   const CliResult result = cli.Run({"ring", "DEFAULT", "--add", "1"});
   EXPECT_NE(result.code, ExitCode::kOk);
   EXPECT_THAT(result.err, HasSubstr("no plan yet"));
-}
-
-TEST(RingCommandTest, AnOlderPdShowsTheRingButPlansNothing) {
-  CliHarness cli(KeyCodec::V2(KeyspaceId(7), 8));
-  cli.cluster().SplitArcs();
-  cli.steering().ring_plan.reset();
-  EXPECT_EQ(cli.Run({"ring", "DEFAULT"}).code, ExitCode::kOk);
-  for (const char* option : {"--add", "--without"}) {
-    const CliResult result = cli.Run({"ring", "DEFAULT", option, "1"});
-    EXPECT_NE(result.code, ExitCode::kOk);
-    EXPECT_THAT(result.err, HasSubstr("upgrade PD"));
-  }
 }
 
 TEST(RingCommandTest, RegionsOfWhichPdHasYetToHearAreNotTakenForEmpty) {

@@ -97,14 +97,6 @@ TEST(StatusCommandTest, ReplicasThatShareAHostOrZoneAreNoted) {
   EXPECT_THAT(out, Not(HasSubstr("one host")));
 }
 
-TEST(StatusCommandTest, AnOlderPdReportsNothingAboutBackups) {
-  CliHarness cli;
-  cli.steering().backups.reset();
-  EXPECT_THAT(cli.Run({"status"}).out, Not(HasSubstr("backup")));
-  EXPECT_FALSE(cli.RunJson({"status"}).contains("last_backup"));
-  EXPECT_THAT(cli.Run({"feed", "list"}).err, HasSubstr("older than release 0.3.0"));
-}
-
 // As with the certificate of a store.
 TEST(StatusCommandTest, WithoutTheRightToReadKeysThereAreNoHotKeys) {
   CliHarness cli;
@@ -136,20 +128,14 @@ TEST(StatusCommandTest, StoresGetAMomentToReportToANewLeaderOfPd) {
   EXPECT_EQ(looks, 3);
 }
 
-TEST(StatusCommandTest, OnlyStoresOfTheFirstReleaseGetTenSecondsToReport) {
-  const auto time_of_status = [](const std::string& release) {
-    CliHarness cli;
-    cli.cluster().SetRelease(release);
-    cli.steering().silent_ms = {{1, 0}, {2, 0}, {3, -1}};
-    const env::Instant begun = cli.clock().Now();
-    EXPECT_THAT(cli.Run({"status"}).out, HasSubstr("never"));
-    const env::Duration status = cli.clock().Now() - begun;
-    cli.Run({"store", "show", "3"});
-    EXPECT_EQ(cli.clock().Now() - begun, 2 * status);
-    return status;
-  };
-  EXPECT_GT(time_of_status(""), std::chrono::seconds(10));
-  EXPECT_LE(time_of_status("0.2.0"), std::chrono::seconds(3));
+TEST(StatusCommandTest, AStoreGetsThreeSecondsToReport) {
+  CliHarness cli;
+  cli.steering().silent_ms = {{1, 0}, {2, 0}, {3, -1}};
+  const env::Instant begun = cli.clock().Now();
+  EXPECT_THAT(cli.Run({"status"}).out, HasSubstr("never"));
+  EXPECT_EQ(cli.clock().Now() - begun, std::chrono::seconds(3));
+  cli.Run({"store", "show", "3"});
+  EXPECT_EQ(cli.clock().Now() - begun, std::chrono::seconds(6));
 }
 
 TEST(StatusCommandTest, WatchedThroughAPipeItIsOneBlockAfterTheOther) {

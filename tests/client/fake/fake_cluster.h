@@ -88,9 +88,6 @@ class FakeCluster {
   void AddCheck(const repair::v1::RegionCheck& check);
   // Reads whose answer would have more bytes of keys and values are refused, as stores do it.
   void LimitAnswers(uint64_t bytes);
-  // Stores of release 0.1.0: they do not know the calls for data sets.
-  void ForgetDataSets() { knows_data_sets_ = false; }
-  bool knows_data_sets() const { return knows_data_sets_; }
   // Changes a value behind everybody's back.
   void Spoil(std::string_view user_key, std::string value);
 
@@ -168,7 +165,6 @@ class FakeCluster {
   std::string DecodeRegionKey(const std::string& region_key) const;
 
   const KeyCodec codec_;
-  std::atomic<bool> knows_data_sets_{true};
   mutable Mutex mutex_;
   uint64_t next_id_ ABSL_GUARDED_BY(mutex_) = 1000;
   Regions regions_ ABSL_GUARDED_BY(mutex_);

@@ -51,10 +51,8 @@ class FakeConnection final : public StoreConnection {
     if (name == "flotilla.backup.v1.Backups/Import") return run(&FakeConnection::Import);
     if (name == "flotilla.group.v1.Groups/Get") return run(&FakeConnection::GroupGet);
     if (name == "flotilla.group.v1.Groups/Write") return run(&FakeConnection::GroupWrite);
-    if (cluster_->knows_data_sets()) {
-      if (name == "flotilla.dataset.v1.DataSets/Scan") return run(&FakeConnection::ScanWithTtl);
-      if (name == "flotilla.dataset.v1.DataSets/Checksum") return run(&FakeConnection::HashRange);
-    }
+    if (name == "flotilla.dataset.v1.DataSets/Scan") return run(&FakeConnection::ScanWithTtl);
+    if (name == "flotilla.dataset.v1.DataSets/Checksum") return run(&FakeConnection::HashRange);
     std::move(done)(absl::UnimplementedError("the store does not know " + name));
   }
 

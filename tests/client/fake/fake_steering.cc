@@ -95,7 +95,6 @@ absl::Status FakeSteering::Call(std::string_view method, const Message& request,
     return absl::OkStatus();
   }
   if (method == "GetRegionSizes") {
-    if (!has_sizes) return absl::UnimplementedError(std::string(method));
     Sizes(To<v1::GetRegionSizesResponse>(response));
     return absl::OkStatus();
   }
@@ -105,9 +104,8 @@ absl::Status FakeSteering::Call(std::string_view method, const Message& request,
     return absl::OkStatus();
   }
   if (method == "GetRingPlan") {
-    if (!ring_plan.has_value()) return absl::UnimplementedError(std::string(method));
     ring_plan_request = To<v1::GetRingPlanRequest>(request);
-    response->MergeFrom(*ring_plan);
+    response->MergeFrom(ring_plan);
     return absl::OkStatus();
   }
   if (method.find("Store") != method.npos) return CallStores(method, request, response);
@@ -116,7 +114,12 @@ absl::Status FakeSteering::Call(std::string_view method, const Message& request,
 
 void FakeSteering::GetAuditEntries(const audit::v1::GetEntriesRequest& request,
                                    audit::v1::GetEntriesResponse* response) const {
+  if (!audit_log.empty()) {
+    response->set_last_id(audit_log.back().id());
+    response->set_dropped_id(audit_log.front().id() - 1);
+  }
   for (auto entry = audit_log.rbegin(); entry != audit_log.rend(); ++entry) {
+    if (entry->id() <= request.after_id()) break;
     // Two a page; PD's has 1,000.
     if (response->entries_size() == 2) break;
     if (request.limit() > 0 && response->entries_size() == static_cast<int>(request.limit())) break;

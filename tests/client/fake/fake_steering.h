@@ -58,7 +58,6 @@ class FakeSteering {
   std::optional<absl::StatusOr<steering::v1::Operator>> preview;
 
   // False: this PD does not know how much lies in regions.
-  bool has_sizes = true;
   // That the placement rules ask for.
   uint32_t wanted_voters = 3;
   // What the store reports; else it has reported a moment ago.
@@ -67,8 +66,8 @@ class FakeSteering {
   std::set<uint64_t> unheard;
   std::vector<registry::v1::HotKey> hot_keys;
   liveness::v1::HealthReport health;
-  // The answer to GetRingPlan (none: this PD is too old for it), and the last request.
-  std::optional<steering::v1::GetRingPlanResponse> ring_plan{std::in_place};
+  // The answer to GetRingPlan, and the last request.
+  steering::v1::GetRingPlanResponse ring_plan;
   steering::v1::GetRingPlanRequest ring_plan_request;
   int64_t wall_ms = 1'700'000'000'000;
 

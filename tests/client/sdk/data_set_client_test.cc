@@ -1,4 +1,4 @@
-// What tools for whole data sets do beyond RawClient, with stores of this release and of 0.1.0.
+// What tools for whole data sets do beyond RawClient.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <spdlog/fmt/fmt.h>
@@ -20,7 +20,7 @@ class DataSetClientTest : public ::testing::TestWithParam<int> {
 
   absl::StatusOr<TimedPairs> Scan(ScanOptions options = {}) {
     return harness_.Await<absl::StatusOr<TimedPairs>>(
-        [&](auto done) { client_.ScanTimedAsync({}, options, /*needs_ttls=*/true, done); });
+        [&](auto done) { client_.ScanTimedAsync({}, options, done); });
   }
   absl::StatusOr<RangeSums> Sum() {
     return harness_.Await<absl::StatusOr<RangeSums>>(
@@ -31,7 +31,7 @@ class DataSetClientTest : public ::testing::TestWithParam<int> {
   DataSetClient& client_;
 };
 
-TEST_P(DataSetClientTest, TtlsAreWrittenAndReadBackWhateverTheStoresKnow) {
+TEST_P(DataSetClientTest, TtlsAreWrittenAndReadBack) {
   TimedPairs pairs;
   for (uint64_t i = 0; i < 1000; ++i) {
     pairs.push_back({fmt::format("{:04}", i), std::to_string(i), i % 3});
@@ -39,8 +39,6 @@ TEST_P(DataSetClientTest, TtlsAreWrittenAndReadBackWhateverTheStoresKnow) {
   const absl::Status written =
       harness_.Await<absl::Status>([&](auto done) { client_.BatchPutTimedAsync(pairs, {}, done); });
   ASSERT_TRUE(written.ok()) << written;
-  EXPECT_EQ(*Scan(), pairs);
-  harness_.cluster().ForgetDataSets();
   EXPECT_EQ(*Scan(), pairs);
   EXPECT_EQ(Scan({.limit = 5, .reverse = true})->back(), pairs[995]);
 }
@@ -58,8 +56,6 @@ TEST_P(DataSetClientTest, SumsDoNotDependOnTheKeyspaceOrItsRegions) {
   EXPECT_EQ(one_by_one, sums);
   harness_.cluster().Split("c");
   EXPECT_EQ(*Sum(), sums);
-  harness_.cluster().ForgetDataSets();
-  EXPECT_TRUE(absl::IsUnimplemented(Sum().status()));
 }
 
 INSTANTIATE_TEST_SUITE_P(Partitionings, DataSetClientTest, ::testing::Values(1, 16));

@@ -121,14 +121,11 @@ class BatchStream final
 
 class GrpcStoreRpcTest : public ::testing::TestWithParam<Transport> {
  protected:
-  // Of release 0.1.0: a store that does not tell its limits.
-  void StartStore(bool is_old = false) {
+  void StartStore() {
     server_.server().Bind({"tikvpb.Tikv/RawGet", auth::kClients}, &StoreApi::RawGet, &api_);
     server_.server().Bind({"tikvpb.Tikv/RawPut", auth::kClients}, &StoreApi::RawPut, &api_);
-    if (!is_old) {
-      server_.server().Bind({"flotilla.dataset.v1.DataSets/GetLimits", auth::kClients},
-                            &StoreApi::GetLimits, &api_);
-    }
+    server_.server().Bind({"flotilla.dataset.v1.DataSets/GetLimits", auth::kClients},
+                          &StoreApi::GetLimits, &api_);
     server_.server().Bind({"tikvpb.Tikv/RawCompareAndSwap", auth::kClients},
                           &StoreApi::RawCompareAndSwap, &api_);
     server_.server().AddStream({"tikvpb.Tikv/BatchCommands", auth::kClients},
@@ -309,14 +306,6 @@ TEST_P(GrpcStoreRpcTest, AWriteOverTheStoresLimitIsNotSentAndDisturbsNoOther) {
   EXPECT_EQ(api_.put_bytes(), size_t{15} << 20);
   EXPECT_TRUE(Call(*store, methods::kRawGet, Get("k")).ok());
   EXPECT_FALSE(other.Get().first);
-}
-
-TEST_P(GrpcStoreRpcTest, AnOlderStoreIsSentWhatItsMessagesHold) {
-  StartStore(/*is_old=*/true);
-  const auto store = connector_->Connect(server_.address());
-  EXPECT_TRUE(Call(*store, methods::kRawPut, Put(15 << 20)).ok());
-  EXPECT_TRUE(absl::IsInvalidArgument(Call(*store, methods::kRawPut, Put(65 << 20))));
-  EXPECT_EQ(api_.put_bytes(), size_t{15} << 20);
 }
 
 }  // namespace

@@ -52,7 +52,7 @@ TEST(PartitioningTest, TheKeysOfAGroupShareAnArc) {
   }
   EXPECT_GT(arcs.size(), kDefaultArcs / 2);
   EXPECT_EQ(Codec({{"partitioning", "hash"}, {"group-separator", ":"}})->group_separator(), "")
-      << "clients of release 0.1.0 hash the whole key there";
+      << "a client that ignores groups hashes the whole key there";
   EXPECT_FALSE(Codec({{"partitioning", "hash-group"}}).ok());
 }
 

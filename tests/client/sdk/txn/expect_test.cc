@@ -136,7 +136,6 @@ TEST_F(ExpectTest, OfTwoThatExpectWhatTheOtherWritesOneCommitsAtAnyOffset) {
       Transaction first = Writing({"a" + suffix}, "1");
       Transaction second = Writing({"n" + suffix}, "1", {}, &other_);
       ASSERT_TRUE(first.Expect("n" + suffix, std::nullopt).ok());
-      // As a web server of release 0.2.0 does.
       ASSERT_TRUE(other_locks ? Lock(second, {"a" + suffix}).ok()
                               : second.Expect("a" + suffix, std::nullopt).ok());
       const Pending early = StartCommit(offset < 0 ? first : second);

@@ -221,8 +221,7 @@ TEST_F(DataRoutesTest, OnlyOneImportAtATimeReadsALongLine) {
   EXPECT_THAT(second.ReceiveAll(), HasSubstr(R"({"written":1})"));
 }
 
-TEST_F(DataRoutesTest, ScansHaveTtlsWithStoresOfTheFirstRelease) {
-  server_.cluster().ForgetDataSets();
+TEST_F(DataRoutesTest, ScansHaveTtls) {
   Put("k?ttl=1m", "v");
   EXPECT_EQ(server_.Send("GET", "/raw").body,
             "{\"items\":[{\"key\":\"k\",\"value\":\"v\",\"ttl_seconds\":60}]}\n");
