@@ -1,8 +1,6 @@
 // The compiled side of flotilla/client/internal/query_boundary.h.
 #include "flotilla/client/internal/query_boundary.h"
 
-#include <cstddef>
-#include <cstring>
 #include <vector>
 
 #include "client/query/execution.h"
@@ -100,13 +98,6 @@ absl::StatusOr<QuerySummary> Serve(const QueryRequest& request, const QueryCallb
 }
 
 }  // namespace
-
-extern "C" void flotilla_client_v1_query(const QueryRequest* request,
-                                         const QueryCallbacks* callbacks, void* context) {
-  QueryRequest whole;
-  std::memcpy(static_cast<void*>(&whole), request, offsetof(QueryRequest, count_distinct));
-  flotilla_client_v2_query(&whole, callbacks, context);
-}
 
 extern "C" void flotilla_client_v2_query(const QueryRequest* request,
                                          const QueryCallbacks* callbacks, void* context) {

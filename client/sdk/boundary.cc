@@ -279,16 +279,6 @@ Client* flotilla_client_v3_connect(const SettingsV3* settings, Done done, void* 
   return OpenClient(*settings, nullptr, done, context);
 }
 
-Client* flotilla_client_v2_connect(const SettingsV2* settings, Done done, void* context) {
-  const SettingsV3 with_defaults{*settings};
-  return flotilla_client_v3_connect(&with_defaults, done, context);
-}
-
-Client* flotilla_client_v1_connect(const Settings* settings, Done done, void* context) {
-  const SettingsV2 with_one_thread{*settings, 1};
-  return flotilla_client_v2_connect(&with_one_thread, done, context);
-}
-
 void flotilla_client_v1_close(Client* client) {
   const env::LibraryCode library;
   // Callbacks may use the handle until the connection has ended.

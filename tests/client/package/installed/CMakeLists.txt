@@ -4,11 +4,11 @@ project(Installed LANGUAGES CXX)
 
 find_package(Flotilla 0.1 REQUIRED)
 
-# Written for the first release; and with a library of the application between.
-add_library(between STATIC example_of_0_1_0.cc)
+# With its own RawClient, and with a library of the application between.
+add_library(between STATIC example_between.cc)
 target_link_libraries(between PUBLIC Flotilla::client)
-add_executable(old_example example_mock.cc)
-target_link_libraries(old_example PRIVATE between)
+add_executable(mock example_mock.cc)
+target_link_libraries(mock PRIVATE between)
 
 add_executable(watch example_watch.cc)
 target_link_libraries(watch PRIVATE Flotilla::client)

@@ -1,5 +1,5 @@
-// An application's own RawClient, as for its tests, written for the first release; then the example
-// of that release.
+// An application's own RawClient, as for its tests, which omits the optional methods. Then it runs
+// the example.
 #include <flotilla/client/raw_client.h>
 
 #include <iostream>

@@ -146,9 +146,9 @@ class RawClient {
   // The client's metrics in Prometheus' text format.
   virtual std::string MetricsText() const = 0;
 
-  // Atomic operations on the keys of one group (group.h). They come last and have defaults, so that
-  // implementations written for release 0.1.0 stay valid. The first returns a value for each key;
-  // the second applies all mutations if all conditions hold, and otherwise none.
+  // Atomic operations on the keys of one group (group.h). They have defaults, so that an
+  // application's own implementation may omit them. The first returns a value for each key; the
+  // second applies all mutations if all conditions hold, and otherwise none.
   // NOLINTBEGIN(performance-unnecessary-value-param): overrides move from them.
   virtual void GroupGetAsync(std::vector<std::string>, CallOptions,
                              Callback<std::vector<Value>> callback) {

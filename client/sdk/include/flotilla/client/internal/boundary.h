@@ -151,10 +151,6 @@ extern "C" {
 
 // Null after a failure, which `done` gets before the function returns.
 Client* flotilla_client_v3_connect(const SettingsV3* settings, Done done, void* context);
-// The same for programs that were compiled with the headers of 0.4.0.
-Client* flotilla_client_v2_connect(const SettingsV2* settings, Done done, void* context);
-// The same with one thread, for programs that were compiled with the headers of 0.1.0 to 0.3.0.
-Client* flotilla_client_v1_connect(const Settings* settings, Done done, void* context);
 // The same without a keyspace. The result serves only metrics and connection_boundary.h.
 Client* flotilla_client_v1_open(const SettingsV3* settings, const Hook* hook, Done done,
                                 void* context);

@@ -30,7 +30,6 @@ struct QueryRequest {
   int32_t read_from = 0;
   uint32_t concurrency = 0;
   bool count = false;
-  // Only in v2.
   Bytes count_distinct;
   Bytes having;
 };
@@ -70,9 +69,6 @@ extern "C" {
 
 // Returns after `on_end`. All callbacks run on the caller's thread. Thread-safe.
 void flotilla_client_v2_query(const QueryRequest* request, const QueryCallbacks* callbacks,
-                              void* context);
-// For programs that were built with release 0.3.0.
-void flotilla_client_v1_query(const QueryRequest* request, const QueryCallbacks* callbacks,
                               void* context);
 
 }  // extern "C"
