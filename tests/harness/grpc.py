@@ -1,4 +1,4 @@
-"""Calls gRPC methods over TLS with bytes. Curl cannot: it also offers HTTP/1.1, and so gets PD's pages."""
+"""Calls gRPC methods with bytes. Curl cannot: it also offers HTTP/1.1, and so gets PD's pages."""
 from __future__ import annotations
 
 import socket
@@ -13,11 +13,14 @@ def _frame(kind: int, flags: int, stream: int, payload: bytes = b"") -> bytes:
 
 
 class Connection:
-    def __init__(self, port: int, variables: Mapping[str, str]) -> None:
-        context = ssl.create_default_context(cafile=variables["FLOTILLA_CA"])
-        context.load_cert_chain(variables["FLOTILLA_CERT"], variables["FLOTILLA_KEY"])
-        context.set_alpn_protocols(["h2"])
-        self._socket = context.wrap_socket(socket.create_connection(("127.0.0.1", port), 60), server_hostname="127.0.0.1")
+    def __init__(self, port: int, variables: Mapping[str, str] | None = None) -> None:
+        """`variables` name the files for TLS. None: the server has no TLS."""
+        self._socket = socket.create_connection(("127.0.0.1", port), 60)
+        if variables is not None:
+            context = ssl.create_default_context(cafile=variables["FLOTILLA_CA"])
+            context.load_cert_chain(variables["FLOTILLA_CERT"], variables["FLOTILLA_KEY"])
+            context.set_alpn_protocols(["h2"])
+            self._socket = context.wrap_socket(self._socket, server_hostname="127.0.0.1")
         self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self._answers = self._socket.makefile("rb")
         self._stream = -1

@@ -11,9 +11,19 @@ import unittest
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.append(str(HERE.parents[1]))
 from harness import await_that, main  # noqa: E402
+from harness.grpc import Connection  # noqa: E402
 from sites import EVENTS, PLAIN, TXN, Job, Site  # noqa: E402
 
 NOT_FOUND, UNHEALTHY = 3, 7
+
+
+def field(number, value):
+    """One field of a Protobuf message."""
+    def varint(rest):
+        return bytes([rest]) if rest < 128 else bytes([rest & 127 | 128]) + varint(rest >> 7)
+    if isinstance(value, int):
+        return varint(number << 3) + varint(value)
+    return varint(number << 3 | 2) + varint(len(value)) + value
 
 
 class MirrorTest(unittest.TestCase):
@@ -59,6 +69,20 @@ class MirrorTest(unittest.TestCase):
         site.cli(*mirror, "--forget", code=NOT_FOUND)
         for keys in sets:
             target.cli(*keys, "kv", "put", "own", "1")
+
+    def test_a_stored_record_with_one_position_for_all_sets_is_continued(self):
+        site, target = self.site, self.target
+        for cluster in site, target:
+            cluster.cli(*TXN, "kv", "put", "copied", "1")
+        # A new copy would erase this key.
+        target.cli(*TXN, "kv", "put", "witness", "1")
+        source_id, target_id = (int(cluster.cli("status", code=None)["cluster_id"]) for cluster in (site, target))
+        record = field(1, str(source_id).encode()) + field(2, site.now()) + field(4, b"0 transactional")
+        with Connection(target.pds[0].port) as pd:
+            pd.call("flotilla.backup.v1.BackupJobs/ChangeJobs", field(1, field(1, target_id)) + field(2, field(5, record)))
+        site.cli(*TXN, "kv", "put", "later", "2")
+        self.assertFalse(site.cli(*self.mirror, "--once")["copying"])
+        self.assertEqual(target.run(*TXN, "kv", "dump").stdout, "copied\t1\nlater\t2\nwitness\t1\n")
 
     def test_a_promotion_shuts_a_running_mirror_out(self):
         site, target = self.site, self.target
