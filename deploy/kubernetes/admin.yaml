@@ -23,7 +23,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: admin
-          image: flotilla:0.5.0
+          image: flotilla:0.6.0
           imagePullPolicy: IfNotPresent
           command: [sleep, infinity]
           workingDir: /tmp

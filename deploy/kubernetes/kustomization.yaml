@@ -9,4 +9,4 @@ resources: [namespace.yaml, admin.yaml, pd.yaml, store.yaml, web.yaml]
 images:
   - name: flotilla
     newName: flotilla
-    newTag: 0.5.0
+    newTag: 0.6.0

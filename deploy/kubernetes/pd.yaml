@@ -59,7 +59,7 @@ spec:
             matchLabels: {app: flotilla-pd}
       containers:
         - name: pd
-          image: flotilla:0.5.0
+          image: flotilla:0.6.0
           imagePullPolicy: IfNotPresent
           env:
             - name: NAME

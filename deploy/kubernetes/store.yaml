@@ -93,7 +93,7 @@ spec:
             matchLabels: {app: flotilla-store}
       initContainers:
         - name: prepare
-          image: flotilla:0.5.0
+          image: flotilla:0.6.0
           imagePullPolicy: IfNotPresent
           command: [bash, /scripts/prepare-store]
           env:
@@ -115,7 +115,7 @@ spec:
             - {name: tmp, mountPath: /tmp}
       containers:
         - name: store
-          image: flotilla:0.5.0
+          image: flotilla:0.6.0
           imagePullPolicy: IfNotPresent
           env:
             - name: NAME

@@ -15,7 +15,8 @@ import yaml
 from node import BUILD, ROOT, Node, await_that, build_image, build_images, run
 
 CHART = "/deploy/helm/flotilla"
-RELEASED_COMMIT = "dd9dca5b"
+PREVIOUS, PREVIOUS_COMMIT, _ = (ROOT / "tests/upgrade/releases.tsv").read_text().splitlines()[-1].split()
+CURRENT = yaml.safe_load((ROOT / "deploy/helm/flotilla/Chart.yaml").read_text())["appVersion"]
 PROGRAMS = pathlib.Path(os.environ["FLOTILLA_KUBERNETES"])
 LONGEST_DELAY_SECONDS = 2
 # The delay depends on how the restarts of PD and the stores overlap, so a single round proves little.
@@ -39,10 +40,10 @@ def setUpModule():
 class ClusterCase(unittest.TestCase):
     """Each test has a namespace of its own."""
 
-    def use_namespace(self, name, level="restricted"):
+    def use_namespace(self, name):
         self.namespace = name
         node.apply({"apiVersion": "v1", "kind": "Namespace",
-                    "metadata": {"name": name, "labels": {"pod-security.kubernetes.io/enforce": level}}})
+                    "metadata": {"name": name, "labels": {"pod-security.kubernetes.io/enforce": "restricted"}}})
         self.addCleanup(node.run, "kubectl", "delete", "namespace", name)
 
     def kubectl(self, *words):
@@ -51,9 +52,9 @@ class ClusterCase(unittest.TestCase):
     def helm(self, *words):
         return node.run("helm", "--namespace", self.namespace, *words, "--timeout", f"{PATIENCE}s")
 
-    def install(self, values, *options):
+    def install(self, values, *options, chart=CHART):
         (files / "values.json").write_text(json.dumps(VALUES | values))
-        self.helm("install", "flotilla", CHART, "--values", "/files/values.json", "--wait", *options)
+        self.helm("install", "flotilla", chart, "--values", "/files/values.json", "--wait", *options)
 
     def upgrade(self, settings, *options):
         self.helm("upgrade", "flotilla", CHART, "--reuse-values", "--set", settings, *options)
@@ -157,9 +158,9 @@ class ClusterCase(unittest.TestCase):
         self.assertEqual(self.load_lines()[-1]["violations"], [])
         self.assertEqual(self.cli("region", "check", "--all")["differ"], 0)
 
-    def add_regions(self, pod="deploy/admin"):
-        self.cli("config", "set", "schedule.merge-regions=false", pod=pod)
-        self.cli("region", "split", *(f"history/{digit}" for digit in range(1, 10)), pod=pod)
+    def add_regions(self):
+        self.cli("config", "set", "schedule.merge-regions=false")
+        self.cli("region", "split", *(f"history/{digit}" for digit in range(1, 10)))
 
     def delete_volume(self, pod):
         self.kubectl("delete", "pvc", f"data-{pod}", "--wait=false")
@@ -281,30 +282,27 @@ class ChartTest(ClusterCase):
         self.await_health(3, 4)
         self.assertEqual(self.cli("kv", "get", "greeting")["value"], "hello")
 
-    def test_an_upgrade_from_the_released_manifests_holds_the_version_until_it_is_told(self):
-        with tarfile.open(run(ROOT / "tests/upgrade/programs", "0.3.0").splitlines()[-1]) as archive:
+    def test_an_upgrade_from_the_previous_chart_holds_the_version_until_it_is_told(self):
+        with tarfile.open(run(ROOT / "tests/upgrade/programs", PREVIOUS).splitlines()[-1]) as archive:
             archive.extractall(files / "released")
         build_image("flotilla-test:old", "FROM flotilla-test:new\nCOPY flotilla* /usr/bin/\n",
                     {path.name: path for path in (files / "released" / "bin").iterdir()})
         node.load_images("flotilla-test:old")
-        self.use_namespace("flotilla", level="baseline")
-        for name in "pd", "store":
-            objects = list(yaml.safe_load_all(run("git", "show", f"{RELEASED_COMMIT}:deploy/kubernetes/{name}.yaml", cwd=ROOT)))
-            objects[-1]["spec"]["template"]["spec"]["containers"][0] |= {"image": "flotilla-test:old", "resources": SMALL}
-            node.apply(*(one | {"metadata": one["metadata"] | {"namespace": "flotilla"}} for one in objects))
-        self.await_rollout("statefulset/pd", "statefulset/store")
-        await_that("it has the version of its release", lambda: self.cli("status", pod="pd-0")["cluster_version"] == "0.3.0")
-        self.add_regions(pod="pd-0")
+        run("git", "archive", "--output", files / "previous.tgz", f"{PREVIOUS_COMMIT}:deploy/helm", "flotilla", cwd=ROOT)
+        self.use_namespace("flotilla")
+        self.install({"image": VALUES["image"] | {"tag": "old"}}, chart="/files/previous.tgz")
+        await_that("it has the version of its release", lambda: self.cli("status")["cluster_version"] == PREVIOUS)
+        self.add_regions()
         self.start_load(tls=False)
         with self.change("upgrade"):
-            self.install({}, "--take-ownership", "--force")
+            self.upgrade("image.tag=new", "--wait")
             self.await_health(3, 3)
         status = self.cli("status")
-        self.assertEqual({server["release"] for server in status["members"] + status["stores"]}, {"0.5.0"})
-        self.assertEqual(self.cli("upgrade", "check")["way_back"], {"possible": True, "reasons": [], "release": "0.3.0"})
+        self.assertEqual({server["release"] for server in status["members"] + status["stores"]}, {CURRENT})
+        self.assertEqual(self.cli("upgrade", "check")["way_back"], {"possible": True, "reasons": [], "release": PREVIOUS})
         with self.change("raise the version"):
-            self.upgrade("clusterVersion=0.5.0")
-        self.assertEqual(self.cli("status")["cluster_version"], "0.5.0")
+            self.upgrade(f"clusterVersion={CURRENT}")
+        self.assertEqual(self.cli("status")["cluster_version"], CURRENT)
         self.check_history()
 
 

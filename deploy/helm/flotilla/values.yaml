@@ -7,7 +7,7 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: []
 
-# An upgrade keeps the way back open until this names the new release, such as "0.5.0".
+# An upgrade keeps the way back open until this names the new release, such as "0.6.0".
 clusterVersion: ""
 
 pd:

@@ -34,7 +34,7 @@ spec:
             matchLabels: {app: flotilla-store}
       initContainers:
         - name: prepare
-          image: flotilla:0.5.0
+          image: flotilla:0.6.0
           imagePullPolicy: IfNotPresent
           command: [bash, /scripts/prepare-store]
           env:
@@ -60,7 +60,7 @@ spec:
             - {name: tls, mountPath: /certs, readOnly: true}
       containers:
         - name: store
-          image: flotilla:0.5.0
+          image: flotilla:0.6.0
           imagePullPolicy: IfNotPresent
           env:
             - name: NAME

@@ -28,7 +28,7 @@ spec:
             matchLabels: {app: flotilla-web}
       containers:
         - name: web
-          image: flotilla:0.5.0
+          image: flotilla:0.6.0
           imagePullPolicy: IfNotPresent
           env:
             - name: NAME
