@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 """A cluster's directories and backups move between the archives of both architectures. tests/arm64/run prepares them."""
-import json
 import pathlib
 import secrets
 import shutil
@@ -39,8 +38,7 @@ class Visit:
     def is_healthy(self):
         for server in self.servers:
             server.check_alive()
-        done = subprocess.run([*self.command, "--json", "status"], capture_output=True, check=False)
-        return done.returncode == 0 and json.loads(done.stdout)["cluster_version"] >= "0.4.0"
+        return subprocess.run([*self.command, "status"], capture_output=True, check=False).returncode == 0
 
     def run(self, *words, stdin=""):
         done = subprocess.run([*self.command, *words], input=stdin, capture_output=True, text=True, check=False)

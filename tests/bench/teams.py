@@ -21,7 +21,7 @@ from typing import Any, Iterator
 
 sys.dont_write_bytecode = True
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
-from harness import PROGRAMS, Cluster, await_that, stop_on_sigterm  # noqa: E402
+from harness import PROGRAMS, Cluster, stop_on_sigterm  # noqa: E402
 from harness.grpc import Connection  # noqa: E402
 from processes import threads_of, usage_of  # noqa: E402
 
@@ -168,7 +168,7 @@ def add_users(scene: Scene) -> None:
 
 def checks(options: argparse.Namespace) -> Iterator[str]:
     with Scene(options, tls=True) as scene:
-        await_that("it takes users", lambda: scene.run("user", "create", "first", code=None).returncode == 0)
+        scene.cli("user", "create", "first")
         add_users(scene)
         scene.cli("grant", "user0", "write", "--keyspace", "a", "--prefix", "bench/")
         scene.cli("cert", "--dir", scene.certs, "--user", "user0", "--out", scene.directory)

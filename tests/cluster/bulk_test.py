@@ -15,12 +15,6 @@ LINES = [f"key/{number:06}\t{str(number) * (100 if number % 7 == 0 else 60)}\n" 
 SORTED = "".join(LINES)
 
 
-class Scene(harness.Cluster):
-    def prepare(self) -> None:
-        harness.await_that("all stores know the cluster version",
-                           lambda: all("cluster version is now" in store.log.read_text() for store in self.stores))
-
-
 def table_bytes(cluster: harness.Cluster) -> float:
     return sum(harness.metrics(store.status_port)['flotilla_store_bulk_bytes_total{form="tables"}'] for store in cluster.stores)
 
@@ -39,7 +33,7 @@ def checksum(cluster: harness.Cluster, keyspace: str, *flags: str) -> tuple[int,
 
 class BulkTest(unittest.TestCase):
     def test_loads_and_restores_become_tables_that_survive_a_crash(self) -> None:
-        with Scene(stores=3) as cluster:
+        with harness.Cluster(stores=3) as cluster:
             cluster.cli("keyspace", "create", "loaded")
             cluster.cli("--keyspace", "loaded", TXN, "region", "split", "key/020000")
             for kind in [], [TXN]:
@@ -58,7 +52,7 @@ class BulkTest(unittest.TestCase):
             self.assertEqual(sums[0], len(LINES))
 
     def test_other_loads_and_restores_are_ordinary_writes(self) -> None:
-        with Scene(stores=1) as cluster:
+        with harness.Cluster(stores=1) as cluster:
             for name, *flags in ["late"], ["unsorted"], ["history", "--history"]:
                 cluster.cli("keyspace", "create", name, *flags)
             # The last record of a key wins, before and after a table.
@@ -73,7 +67,7 @@ class BulkTest(unittest.TestCase):
 
     def test_stores_with_small_entries_and_little_memory_take_them_too(self) -> None:
         for option in "raft.max-entry=512KiB", "memory.budget=128MiB":
-            with self.subTest(option), Scene(stores=1, flags=[f"--store-flag=--{option}"]) as cluster:
+            with self.subTest(option), harness.Cluster(stores=1, flags=[f"--store-flag=--{option}"]) as cluster:
                 for kind in [], [TXN]:
                     load(cluster, "DEFAULT", SORTED, *kind)
                 cluster.cli("backup", "create", cluster.directory / "backup", "--keyspace", "DEFAULT")

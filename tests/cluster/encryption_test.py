@@ -64,10 +64,6 @@ class Scene(harness.Cluster):
     def __init__(self, *options: str, **more: Any) -> None:
         super().__init__(flags=[f"--{server}-flag={one}" for server in ("pd", "store") for one in options], **more)
 
-    def prepare(self) -> None:
-        harness.await_that("all stores know the cluster version",
-                           lambda: all("cluster version is now" in store.log.read_text() for store in self.stores))
-
     def relaunch(self, server: harness.Server, *options: str) -> None:
         server.stop()
         server.command = [word for word in server.command if not word.startswith("--encryption.")] + list(options)

@@ -8,7 +8,7 @@ import unittest
 import urllib.request
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
-from harness import PATIENCE, Cluster, await_that, main  # noqa: E402
+from harness import PATIENCE, Cluster, main  # noqa: E402
 from harness.grpc import Connection  # noqa: E402
 
 TABLE = pathlib.Path(__file__).with_name("method_rights.tsv")
@@ -23,7 +23,7 @@ def methods_of(cluster, server):
 
 
 def rights_in(cluster):
-    await_that("it takes users", lambda: cluster.run("user", "create", "user", code=None).returncode == 0)
+    cluster.cli("user", "create", "user")
     cluster.cli("cert", "--dir", cluster.certs, "--user", "user", "--out", cluster.directory)
     cluster.cli("grant", "user", "owner", "--keyspace", "DEFAULT")
     for kind, server in ("pd", cluster.pds[0]), ("store", cluster.stores[0]):
@@ -33,7 +33,7 @@ def rights_in(cluster):
             variables = cluster.environment | {"FLOTILLA_CERT": f"{path}.pem", "FLOTILLA_KEY": f"{path}-key.pem"}
             with Connection(server.port, variables) as connection:
                 for method, admitted in callers.items():
-                    # A request that cannot be parsed has no effect. Release 0.4.0 refuses some only after parsing.
+                    # A request that cannot be parsed has no effect. A user's keys are checked only after parsing.
                     request = b"" if name == "user" and method.startswith("tikvpb.") else b"\xff"
                     if not re.search(b"requires the role|may not", connection.call(method, request)):
                         admitted.append(name)

@@ -24,8 +24,6 @@ ORDERS, BILLING, TXN = ["--keyspace", "orders"], ["--keyspace", "billing"], "--t
 
 class Teams(harness.Cluster):
     def prepare(self) -> None:
-        harness.await_that("all stores know the cluster version",
-                           lambda: all("cluster version is now" in store.log.read_text() for store in self.stores))
         self.cli("keyspace", "create", "orders")
         self.cli("keyspace", "create", "billing", "--history")
         self.cli(*BILLING, "kv", "put", "secret", "1")
