@@ -11,7 +11,6 @@
 #include "absl/strings/str_join.h"
 #include "common/base/bytes.h"
 #include "common/base/log.h"
-#include "pd/meta/member.h"
 #include "pd/meta/meta_commands.h"
 
 namespace flotilla::pd {
@@ -96,8 +95,6 @@ void ProposeAudited(MetaStore* store, Term term, meta::v1::Command command,
                     MetaStore::Callback callback) {
   if (command.audit().changes().empty()) command.clear_audit();
   const std::string audited = command.has_audit() ? AuditText(command.audit()) : "";
-  // Older members would not record it, and their state would diverge.
-  if (!audited.empty() && !store->MayPropose(features::kAuditLog)) command.clear_audit();
   store->Propose(
       term, std::move(command),
       [audited, callback = std::move(callback)](absl::StatusOr<meta::v1::Result> result) mutable {
@@ -110,7 +107,6 @@ void RecordAudit(MetaStore* store, const LeaderState& state, audit::v1::Entry en
                  absl::AnyInvocable<void() &&> then) {
   if (entry.changes().empty()) return std::move(then)();
   LOG_INFO("audit: {}", AuditText(entry));
-  if (!store->MayPropose(features::kAuditLog)) return std::move(then)();
   meta::v1::Command command;
   command.mutable_record_audit();
   *command.mutable_audit() = std::move(entry);
@@ -127,9 +123,7 @@ void RecordActivity(MetaStore* store, const LeaderState& state, meta::v1::Record
   for (const audit::v1::Entry& entry : activity.entries()) {
     if (entry.trail() == audit::v1::EVENTS) LOG_INFO("audit: {}", Cut(AuditText(entry)));
   }
-  if (activity.entries().empty() || !store->MayPropose(features::kQuotas)) {
-    return std::move(done)(absl::OkStatus());
-  }
+  if (activity.entries().empty()) return std::move(done)(absl::OkStatus());
   meta::v1::Command command;
   *command.mutable_record_activity() = std::move(activity);
   store->Propose(state.term, std::move(command),

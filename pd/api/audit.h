@@ -57,7 +57,7 @@ void RecordAudit(
     absl::AnyInvocable<void() &&> then = [] {});
 
 // Appends refusals, destructive calls and audited writes. `done` learns whether they are
-// replicated; it gets OK also while the cluster's version allows only the log file.
+// replicated.
 void RecordActivity(MetaStore* store, const LeaderState& state, meta::v1::RecordActivity activity,
                     rpc::Done done);
 

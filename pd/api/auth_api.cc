@@ -235,10 +235,7 @@ void AuthApi::Change(const auth::v1::ChangeRequest& request, auth::v1::ChangeRes
   command.set_mirror_writer(request.mirror_writer());
   // The backup of a standby has this mark too, but what a restore creates is the cluster's own.
   if (change.has_issuer()) change.mutable_issuer()->set_is_mirrored(request.mirror_writer() != 0);
-  absl::Status status = Prepare(call.caller.get(), change);
-  if (request.mirror_writer() != 0 || change.has_mark_mirrored()) {
-    status.Update(parts_.store->CheckMayPropose(features::kStandbyRights));
-  }
+  const absl::Status status = Prepare(call.caller.get(), change);
   if (!status.ok()) {
     return FinishWithError(status, response->mutable_header(), std::move(call.done));
   }
@@ -252,16 +249,12 @@ void AuthApi::Change(const auth::v1::ChangeRequest& request, auth::v1::ChangeRes
 
 absl::Status AuthApi::Prepare(const auth::Caller* caller, RightsChange& change) const {
   if (parts_.directory == nullptr) return NoUsersWithoutTls();
-  RETURN_IF_ERROR(parts_.store->CheckMayPropose(features::kUsers));
   change.DiscardUnknownFields();
   if (caller != nullptr && !change.has_grant()) {
     RETURN_IF_ERROR(tls::CheckRoles(caller->credentials.names, caller->roles(), tls::Role::kAdmin,
                                     "changing users, groups and certificates"));
   }
   if (change.has_settings()) return CheckRightsSettings(change.settings());
-  if (change.issuer().has_source()) {
-    RETURN_IF_ERROR(parts_.store->CheckMayPropose(features::kIssuerUrls));
-  }
   if (change.has_issuer()) return PrepareIssuer(*change.mutable_issuer());
   if (change.has_revoke_certificate()) {
     if (caller != nullptr && caller->credentials.serial == change.revoke_certificate().serial()) {
@@ -279,12 +272,7 @@ absl::Status AuthApi::Prepare(const auth::Caller* caller, RightsChange& change) 
   if (!auth::v1::Role_IsValid(change.role())) {
     return absl::InvalidArgumentError("the role is not none, read, write or admin");
   }
-  if (change.has_role()) return parts_.store->CheckMayPropose(features::kUserRoles);
-  if (change.has_add_deleted_user()) return parts_.store->CheckMayPropose(features::kDeletedUsers);
-  if (change.has_remove()) {
-    change.mutable_remove()->set_keeps_name(!change.remove().forgets_name() &&
-                                            parts_.store->MayPropose(features::kDeletedUsers));
-  }
+  if (change.has_remove()) change.mutable_remove()->set_keeps_name(!change.remove().forgets_name());
   if (change.has_add_certificate()) RETURN_IF_ERROR(CheckSerial(change.add_certificate().serial()));
   if (change.has_add_token()) RETURN_IF_ERROR(CheckSerial(change.add_token().serial()));
   // No grant would limit the holder of such a certificate.

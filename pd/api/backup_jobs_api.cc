@@ -29,8 +29,7 @@ void BackupJobsApi::ChangeJobs(const backup::v1::ChangeJobsRequest& request,
   auto state = guard_->Enter(request.header(), response->mutable_header(), done);
   if (state == nullptr) return;
   const backup::v1::JobsChange& change = request.change();
-  absl::Status status = CheckJobsChange(change);
-  status.Update(state->version.load().Check(FeatureOf(change)));
+  const absl::Status status = CheckJobsChange(change);
   if (!status.ok()) return FinishWithError(status, response->mutable_header(), std::move(done));
   meta::v1::Command command;
   *command.mutable_change_backup_jobs() = change;
@@ -59,9 +58,7 @@ void BackupJobsApi::ChangeJobs(const backup::v1::ChangeJobsRequest& request,
     ProposeThen(store_, std::move(state), std::move(command), response->mutable_header(),
                 std::move(done), [](const meta::v1::Result&) {});
   };
-  if (!MayTakeOver(change) || !state->version.load().Has(features::kLossRecords)) {
-    return propose(Timestamp());
-  }
+  if (!MayTakeOver(change)) return propose(Timestamp());
   state->tso->Allocate(1, std::move(propose));
 }
 

@@ -19,20 +19,17 @@ namespace {
 // Clients set and delete shorter ones for their transactions and backups all the time.
 constexpr int64_t kAuditedBarrierSeconds = 3600;
 
-bool HasUserBarriers(const MetaReader& reader) {
-  return VersionOf(MustRead(reader.Cluster())).Has(features::kUserBarriers);
-}
-
 // The id of the barrier that the caller means by `name`.
 std::string BarrierIdOf(const MetaReader& reader, const auth::Caller* caller,
                         const std::string& name, int64_t now_ms) {
-  if (caller == nullptr || !HasUserBarriers(reader)) return name;
+  if (caller == nullptr) return name;
   const auto owns = [&](const std::string& id) {
     const auto barrier = MustRead(reader.Barrier(id));
     return barrier.has_value() && barrier->owner() == caller->name &&
            !IsBarrierExpired(*barrier, now_ms);
   };
-  // A user keeps its barriers when it gets or loses a role, and those of release 0.4.0.
+  // A user keeps the barriers that are stored under their plain names with it as their owner, and
+  // keeps its barriers when it gets or loses a role.
   const std::string id = PrivateBarrierId(name, caller->name);
   return owns(id) || (caller->sees_only_its_own() && !owns(name)) ? id : name;
 }
@@ -60,9 +57,8 @@ absl::Status BarrierChange::Set(uint64_t timestamp, int64_t ttl_seconds,
   barrier.set_barrier_ts(timestamp);
   barrier.set_expires_at_ms(BarrierExpiryMs(ttl_seconds, now_ms_));
   if (is_user()) RETURN_IF_ERROR(CheckLife(barrier));
-  const Release version = VersionOf(MustRead(store_->reader().Cluster()));
-  if (version.Has(features::kBarrierCallers)) barrier.set_caller(CallerText(*header_));
-  if (version.Has(features::kUsers) && caller_ != nullptr) barrier.set_owner(caller_->name);
+  barrier.set_caller(CallerText(*header_));
+  if (caller_ != nullptr) barrier.set_owner(caller_->name);
   if (before_.has_value() && before_->is_private() && before_->owner() != barrier.owner()) {
     // An administrator only moves it.
     barrier.set_owner(before_->owner());
@@ -154,8 +150,7 @@ void BarrierChange::Audit(const char* action, const meta::v1::GcBarrier* after,
 }
 
 bool MayHoldKeyspaces(const MetaReader& reader) {
-  return HasUserBarriers(reader) &&
-         MustRead(reader.RightsHead()).key_format() == auth::v1::FORMAT_V2;
+  return MustRead(reader.RightsHead()).key_format() == auth::v1::FORMAT_V2;
 }
 
 std::vector<uint32_t> KeyspacesHeldBy(const MetaReader& reader, const auth::Caller* caller) {

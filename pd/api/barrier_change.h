@@ -51,7 +51,7 @@ class BarrierChange {
   std::optional<meta::v1::GcBarrier> before_;
 };
 
-// Whether the cluster has users and keyspaces, and its version allows to hold back single ones.
+// Whether the cluster has users and keyspaces, so that barriers can hold back single keyspaces.
 bool MayHoldKeyspaces(const MetaReader& reader);
 // The keyspaces that the caller's barriers hold back; none: all keys. `caller` may be null.
 std::vector<uint32_t> KeyspacesHeldBy(const MetaReader& reader, const auth::Caller* caller);

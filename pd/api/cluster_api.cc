@@ -312,16 +312,14 @@ void StoreRegistryApi::Sync(const registry::v1::SyncRequest& request,
   state->hot_keys.OnReport(request);
   state->spare_cpu.OnReport(StoreId(request.store_id()), !request.lacks_cpu());
   response->set_others_lack_cpu(!state->spare_cpu.AnyBesides(StoreId(request.store_id())));
-  if (state->version.load().Has(features::kGc)) {
-    state->gc.OnReport(StoreId(request.store_id()), request.gc());
-    const meta::v1::GcState points = MustRead(store_->reader().Gc());
-    state->gc_readers.OnReport(StoreId(request.store_id()), request.gc(), TxnPointOf(points));
-    gc::v1::Orders& orders = *response->mutable_gc() = state->gc.OrdersFor(points);
-    orders.set_wants_keyspaces(MayHoldKeyspaces(store_->reader()));
-    orders.set_now(TimestampAgo(*state, env::Duration(0)));
-    orders.set_lock_grace_ms(
-        static_cast<uint64_t>(env::Millis(state->directives.Get()->config.gc.lock_grace)));
-  }
+  state->gc.OnReport(StoreId(request.store_id()), request.gc());
+  const meta::v1::GcState points = MustRead(store_->reader().Gc());
+  state->gc_readers.OnReport(StoreId(request.store_id()), request.gc(), TxnPointOf(points));
+  gc::v1::Orders& orders = *response->mutable_gc() = state->gc.OrdersFor(points);
+  orders.set_wants_keyspaces(MayHoldKeyspaces(store_->reader()));
+  orders.set_now(TimestampAgo(*state, env::Duration(0)));
+  orders.set_lock_grace_ms(
+      static_cast<uint64_t>(env::Millis(state->directives.Get()->config.gc.lock_grace)));
   if (deleted->version() != request.refused_version()) {
     *response->mutable_deleted() = *std::move(deleted);
   }

@@ -30,7 +30,7 @@ enum class ScopeUse { kRead, kBarrier, kAdvance };
 template <typename Request>
 absl::Status CheckScope(const MetaStore& store, const Request& request, ScopeUse use) {
   const pdpb::KeyspaceScope& scope = request.keyspace_scope();
-  // An empty scope is keyspace 0: older clients do not send a zero.
+  // An empty scope is keyspace 0: some of TiKV's clients do not send a zero.
   if (!request.has_keyspace_scope() || scope.keyspace_id() == kNullKeyspace)
     return absl::OkStatus();
   if (!scope.GetReflection()->GetUnknownFields(scope).empty()) {
@@ -40,7 +40,8 @@ absl::Status CheckScope(const MetaStore& store, const Request& request, ScopeUse
   if (!keyspace.has_value()) {
     return absl::NotFoundError(absl::StrCat("keyspace ", scope.keyspace_id(), " does not exist"));
   }
-  // Release 0.2.0 created keyspaces whose clients expect barriers with names of their own.
+  // A stored keyspace may ask for keyspace-level GC, although new ones cannot. Its clients expect
+  // barriers with names of their own.
   const bool shares_barriers = CheckSharesSafePoints(keyspace->config()).ok();
   if (use == ScopeUse::kRead || (use == ScopeUse::kBarrier && shares_barriers)) {
     return absl::OkStatus();
@@ -120,8 +121,7 @@ void NameBarriers(const MetaReader& reader, const auth::Caller& caller, int64_t 
   }
 }
 
-absl::Status CheckRun(const LeaderState& state, const gc::v1::RunRequest& request) {
-  RETURN_IF_ERROR(state.version.load().Check(features::kGc));
+absl::Status CheckRun(const gc::v1::RunRequest& request) {
   const auto min_ms = static_cast<uint64_t>(env::Millis(GcConfig::kMinRetention));
   const auto max_ms = static_cast<uint64_t>(env::Millis(GcConfig::kMaxRetention));
   const uint64_t retention_ms = request.retention_ms();
@@ -381,7 +381,7 @@ void GcApi::GetStatus(const gc::v1::GetStatusRequest& request, gc::v1::GetStatus
 void GcApi::Run(const gc::v1::RunRequest& request, gc::v1::RunResponse* response, rpc::Done done) {
   const auto state = guard_->EnterBootstrapped(request.header(), response->mutable_header(), done);
   if (state == nullptr) return;
-  if (const absl::Status status = CheckRun(*state, request); !status.ok()) {
+  if (const absl::Status status = CheckRun(request); !status.ok()) {
     return FinishWithError(status, response->mutable_header(), std::move(done));
   }
   const meta::v1::GcState points = MustRead(store_->reader().Gc());
@@ -419,7 +419,6 @@ void GcApi::Resume(const gc::v1::ResumeRequest& request, gc::v1::ResumeResponse*
                    rpc::Done done) {
   auto state = guard_->Enter(request.header(), response->mutable_header(), done);
   if (state == nullptr) return;
-  // It is never suspended before cluster version 0.3.0.
   if (MustRead(store_->reader().Gc()).tidb_since_ms() == 0)
     return std::move(done)(absl::OkStatus());
   meta::v1::Command command;

@@ -187,7 +187,7 @@ bool IssuerKeys::RunOnce() {
     }
     last = {fetched, keys.status(), clock_->Now()};
   }
-  if (fetched.keys() == issuer->keys() || !store_->MayPropose(features::kIssuerUrls)) return true;
+  if (fetched.keys() == issuer->keys()) return true;
   pdpb::RequestHeader self;
   self.set_caller_id("PD");
   meta::v1::Command command;

@@ -10,13 +10,11 @@
 #include "absl/strings/str_cat.h"
 #include "common/base/bytes.h"
 #include "common/base/history_keyspace.h"
-#include "common/base/key_group.h"
 #include "common/base/status_macros.h"
 #include "pd/api/audit.h"
 #include "pd/gc/gc_rules.h"
 #include "pd/keyspace/hash_ring.h"
 #include "pd/keyspace/keyspace_rules.h"
-#include "pd/meta/member.h"
 #include "pd/meta/takeovers.h"
 
 namespace flotilla::pd {
@@ -63,8 +61,7 @@ absl::Status CheckConfig(const google::protobuf::Map<std::string, std::string>& 
       " bytes, the limits are ", kMaxKeyspaceConfigEntries, " and ", kMaxKeyspaceConfigBytes));
 }
 
-absl::Status CheckHistory(const google::protobuf::Map<std::string, std::string>& config,
-                          Release version) {
+absl::Status CheckHistory(const google::protobuf::Map<std::string, std::string>& config) {
   if (!config.contains(kHistoryEntry)) return absl::OkStatus();
   if (config.at(kHistoryEntry) != "true") {
     return absl::InvalidArgumentError("keyspace configuration: history is true, or is left out");
@@ -73,7 +70,7 @@ absl::Status CheckHistory(const google::protobuf::Map<std::string, std::string>&
   if (config.contains("partitioning") && config.at("partitioning") != "range") {
     return absl::InvalidArgumentError("a keyspace with history must be partitioned by range");
   }
-  return version.Check(features::kHistory);
+  return absl::OkStatus();
 }
 
 }  // namespace
@@ -140,11 +137,7 @@ void KeyspaceApi::CreateKeyspace(const keyspace::v1::CreateKeyspaceRequest& requ
   if (state == nullptr) return;
   absl::Status status = CheckKeyspaceName(request.name());
   if (status.ok()) status = CheckConfig(request.config());
-  if (status.ok()) status = CheckHistory(request.config(), state->version.load());
-  // Older stores would split the groups.
-  if (request.config().contains(kGroupSeparatorEntry)) {
-    status.Update(state->version.load().Check(features::kKeyGroups));
-  }
+  if (status.ok()) status = CheckHistory(request.config());
   if (!status.ok()) return FinishWithError(status, response->mutable_header(), std::move(done));
   meta::v1::Command command;
   command.mutable_create_keyspace()->set_name(request.name());
@@ -163,20 +156,6 @@ void KeyspaceApi::CreateKeyspace(const keyspace::v1::CreateKeyspaceRequest& requ
               std::move(on_result));
 }
 
-// A store of version 0.1.0 does not ask which keyspaces were deleted, and would continue to serve
-// them.
-absl::Status KeyspaceApi::CheckMayDelete(const LeaderState& state) const {
-  RETURN_IF_ERROR(store_->CheckMayPropose(features::kKeyspaceDeletion));
-  for (const StoreInfo& store : state.cluster.Stores()) {
-    if (store.IsTombstone() || store.meta.physically_destroyed()) continue;
-    if (!store.meta.git_hash().empty()) continue;
-    return absl::FailedPreconditionError(
-        absl::StrCat("store ", store.meta.id(), " at ", store.meta.address(),
-                     " runs a version that cannot delete keyspaces: upgrade all stores first"));
-  }
-  return absl::OkStatus();
-}
-
 void KeyspaceApi::DeleteKeyspace(const keyspace::v1::DeleteKeyspaceRequest& request,
                                  keyspace::v1::DeleteKeyspaceResponse* response, rpc::Done done) {
   auto state = guard_->EnterBootstrapped(request.header(), response->mutable_header(), done);
@@ -189,14 +168,11 @@ void KeyspaceApi::DeleteKeyspace(const keyspace::v1::DeleteKeyspaceRequest& requ
   } else if ((*keyspace)->id() == 0) {
     status = absl::InvalidArgumentError(
         absl::StrCat("keyspace ", request.name(), " is the default one and cannot be deleted"));
-  } else {
-    status = CheckMayDelete(*state);
   }
   if (!status.ok()) return FinishWithError(status, response->mutable_header(), std::move(done));
   meta::v1::Command command;
   command.mutable_delete_keyspace()->set_id((*keyspace)->id());
-  command.mutable_delete_keyspace()->set_remembers_name(
-      store_->MayPropose(features::kKeyspaceSuccession));
+  command.mutable_delete_keyspace()->set_remembers_name(true);
   *command.mutable_audit() =
       AuditNote(request.header(), "delete", absl::StrCat("keyspace ", request.name()))
           .Add("keyspace", absl::StrCat(request.name(), " with id ", (*keyspace)->id()), "")

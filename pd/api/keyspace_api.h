@@ -41,8 +41,6 @@ class KeyspaceApi {
                      keyspace::v1::GetSuccessionResponse* response, rpc::Done done);
 
  private:
-  absl::Status CheckMayDelete(const LeaderState& state) const;
-
   const RequestGuard* const guard_;
   MetaStore* const store_;
 };

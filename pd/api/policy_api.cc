@@ -14,10 +14,8 @@
 #include "common/base/key_text.h"
 #include "common/base/proto_text.h"
 #include "common/base/status_macros.h"
-#include "common/config/option_releases.h"
 #include "pd/api/audit.h"
 #include "pd/api/store_options.h"
-#include "pd/meta/member.h"
 #include "pd/schedule/checker/checker.h"
 #include "pd/schedule/scheduler/scheduler.h"
 
@@ -386,8 +384,6 @@ void PolicyApi::SetRuleBundles(const meta::v1::SetRuleBundlesRequest& request,
     if (entry.ok()) state->directive_source.Refresh();
     return FinishWithError(entry.status(), response->mutable_header(), std::move(done));
   }
-  const absl::Status status = state->version.load().Check(features::kRuleGroups);
-  if (!status.ok()) return FinishWithError(status, response->mutable_header(), std::move(done));
   meta::v1::Command command;
   *command.mutable_set_rule_bundles() = request.change();
   *command.mutable_audit() = *std::move(entry);
@@ -398,8 +394,6 @@ void PolicyApi::SetRegionLabels(const steering::v1::SetRegionLabelsRequest& requ
                                 steering::v1::SetRegionLabelsResponse* response, rpc::Done done) {
   const auto state = guard_->EnterBootstrapped(request.header(), response->mutable_header(), done);
   if (state == nullptr) return;
-  const absl::Status status = store_->CheckMayPropose(features::kRegionLabels);
-  if (!status.ok()) return FinishWithError(status, response->mutable_header(), std::move(done));
   const auto before = store_->reader().RegionLabels();
   if (!before.ok()) return std::move(done)(before.status());
   AuditNote note(request.header(), "set", "region labels");
@@ -432,17 +426,6 @@ void PolicyApi::GetOptions(const steering::v1::GetOptionsRequest& request,
 }
 
 absl::Status PolicyApi::CheckSetting(const steering::v1::SetOptionsRequest& request) const {
-  const bool has_stores = std::any_of(request.values().begin(), request.values().end(),
-                                      [](const auto& one) { return IsStoreOption(one.first); });
-  if (has_stores) {
-    RETURN_IF_ERROR(store_->CheckMayPropose(features::kStoreOptions));
-  }
-  for (const auto& [name, value] : request.values()) {
-    const std::string what = absl::StrCat("the option ", name);
-    if (const std::optional<Release> first = config::FirstReleaseWith(name)) {
-      RETURN_IF_ERROR(store_->CheckMayPropose({*first, what.c_str()}));
-    }
-  }
   if (!request.has_ttl_seconds()) {
     ASSIGN_OR_RETURN(const auto temporary, store_->reader().TemporaryOptions());
     for (const meta::v1::OptionValue& one : temporary) {
@@ -457,6 +440,8 @@ absl::Status PolicyApi::CheckSetting(const steering::v1::SetOptionsRequest& requ
     }
     return absl::OkStatus();
   }
+  const bool has_stores = std::any_of(request.values().begin(), request.values().end(),
+                                      [](const auto& one) { return IsStoreOption(one.first); });
   if (has_stores || !request.reset().empty()) {
     return absl::InvalidArgumentError("only PD options can be set temporarily");
   }
@@ -464,7 +449,7 @@ absl::Status PolicyApi::CheckSetting(const steering::v1::SetOptionsRequest& requ
     return absl::InvalidArgumentError(absl::StrCat("a time to live of ", request.ttl_seconds(),
                                                    " s, at most ", kMaxPauseSeconds));
   }
-  return store_->CheckMayPropose(features::kTemporaryOptions);
+  return absl::OkStatus();
 }
 
 void PolicyApi::SetOptions(const steering::v1::SetOptionsRequest& request,

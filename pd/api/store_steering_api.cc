@@ -7,7 +7,6 @@
 #include "absl/strings/str_cat.h"
 #include "common/base/log.h"
 #include "pd/api/audit.h"
-#include "pd/meta/member.h"
 #include "pd/schedule/placement/store_filter.h"
 #include "pd/schedule/store_loss.h"
 
@@ -157,9 +156,8 @@ void StoreSteeringApi::UpdateStore(const steering::v1::UpdateStoreRequest& reque
   const StoreId id(request.store_id());
   const StoreInfo known = state->cluster.GetStore(id).value_or(StoreInfo());
   absl::Status status = CheckUpdate(request, known.settings.labels);
-  if (status.ok() && request.has_hidden()) {
-    status = known.IsTombstone() ? store_->CheckMayPropose(features::kHiddenTombstones)
-                                 : absl::FailedPreconditionError("only a tombstone can be hidden");
+  if (status.ok() && request.has_hidden() && !known.IsTombstone()) {
+    status = absl::FailedPreconditionError("only a tombstone can be hidden");
   }
   if (!status.ok()) return FinishWithError(status, response->mutable_header(), std::move(done));
   meta::v1::Command command;

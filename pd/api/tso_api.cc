@@ -4,7 +4,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "pd/api/audit.h"
-#include "pd/meta/member.h"
 #include "pd/meta/meta_reader.h"
 
 namespace flotilla::pd {
@@ -52,8 +51,6 @@ void ExternalTimestampApi::SetExternalTimestamp(const pdextra::SetExternalTimest
                                                 rpc::Done done) {
   auto state = guard_->Enter(request.header(), response->mutable_header(), done);
   if (state == nullptr) return;
-  const absl::Status status = store_->CheckMayPropose(features::kExternalTimestamp);
-  if (!status.ok()) return FinishWithError(status, response->mutable_header(), std::move(done));
   TsoOracle& tso = *state->tso;
   tso.Allocate(1, [this, state = std::move(state), asked = request.timestamp(), response,
                    done = std::move(done)](absl::StatusOr<Timestamp> now) mutable {

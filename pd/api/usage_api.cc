@@ -149,13 +149,11 @@ void UsageApi::SetQuota(const usage::v1::SetQuotaRequest& request,
   change.DiscardUnknownFields();
   const auto keyspace = MustRead(store_->reader().KeyspaceByName(change.keyspace()));
   command.set_mirror_writer(request.mirror_writer());
-  absl::Status status = store_->CheckMayPropose(
-      request.mirror_writer() != 0 ? features::kStandbyRights : features::kQuotas);
   if (!keyspace.has_value()) {
-    status =
-        absl::NotFoundError(absl::StrCat("keyspace \"", change.keyspace(), "\" does not exist"));
+    return FinishWithError(
+        absl::NotFoundError(absl::StrCat("keyspace \"", change.keyspace(), "\" does not exist")),
+        response->mutable_header(), std::move(done));
   }
-  if (!status.ok()) return FinishWithError(status, response->mutable_header(), std::move(done));
   change.set_keyspace_id(keyspace->id());
   *response->mutable_before() = MustRead(store_->reader().Quota(keyspace->id()));
   *command.mutable_audit() = DescribeQuotaChange(request.header(), response->before(), change);

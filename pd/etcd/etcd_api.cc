@@ -116,44 +116,10 @@ void EtcdApi::Range(const etcdserverpb::RangeRequest& request,
 
 void EtcdApi::Put(const etcdserverpb::PutRequest& request, etcdserverpb::PutResponse* response,
                   rpc::Done done) {
-  const bool is_plain = request.lease() == 0 && !request.prev_kv() && !request.ignore_value() &&
-                        !request.ignore_lease();
-  const auto needs_old_way = [this, is_plain] {
-    return is_plain && !VersionOf(MustRead(keys_->reader().Cluster())).Has(features::kEtcdCommands);
-  };
-  auto put = [this, &request, response, needs_old_way, came = keys_->clock().Now(),
-              done = std::move(done)](absl::Status synced) mutable {
-    if (!synced.ok()) return std::move(done)(std::move(synced));
-    const env::Duration left = rpc::TimeNoteOf(request) - (keys_->clock().Now() - came);
-    if (left <= env::Duration::zero()) {
-      return std::move(done)(absl::UnavailableError("etcdserver: request timed out"));
-    }
-    if (needs_old_way()) return PutBefore0_3(request, response, std::move(done));
-    RequestOp operation;
-    rpc::PutTimeNote(left, *operation.mutable_request_put() = request);
-    TransactOne(operation.request_put(), operation, &ResponseOp::mutable_response_put, response,
-                std::move(done));
-  };
-  // A follower that is behind may not know yet that the version was raised.
-  if (needs_old_way() && keys_->leadership().Current() == nullptr) {
-    return SyncAndRead(request, std::move(put));
-  }
-  put(absl::OkStatus());
-}
-
-void EtcdApi::PutBefore0_3(const etcdserverpb::PutRequest& request,
-                           etcdserverpb::PutResponse* response, rpc::Done done) {
-  SharedKeys::Changes changes;
-  changes.add_changes()->set_key(request.key());
-  changes.mutable_changes(0)->set_value(request.value());
-  keys_->Change(rpc::CallerNoteOf(request), std::move(changes),
-                [this, response, done = std::move(done)](
-                    const absl::StatusOr<meta::v1::EtcdEvents>& events) mutable {
-                  if (events.ok()) {
-                    FillHeader(SeenRevision(events->revision()), response->mutable_header());
-                  }
-                  std::move(done)(events.status());
-                });
+  RequestOp operation;
+  *operation.mutable_request_put() = request;
+  TransactOne(request, std::move(operation), &ResponseOp::mutable_response_put, response,
+              std::move(done));
 }
 
 void EtcdApi::DeleteRange(const etcdserverpb::DeleteRangeRequest& request,

@@ -1,8 +1,6 @@
 // etcd's services KV, Lease and Maintenance over the shared keys. Every member answers all calls:
 // it serves reads from its own state, and has the leader do the rest (etcd_router.h).
 //
-// Before cluster version 0.3.0 the only write is a plain Put, which the leader alone accepts.
-//
 // Thread-safe.
 #ifndef FLOTILLA_PD_ETCD_ETCD_API_H_
 #define FLOTILLA_PD_ETCD_ETCD_API_H_
@@ -76,8 +74,6 @@ class EtcdApi {
   void TransactOne(const google::protobuf::Message& origin, etcdserverpb::RequestOp operation,
                    Response* (etcdserverpb::ResponseOp::*take)(), Response* response,
                    rpc::Done done);
-  void PutBefore0_3(const etcdserverpb::PutRequest& request, etcdserverpb::PutResponse* response,
-                    rpc::Done done);
 
   const Members* const members_;
   SharedKeys* const keys_;

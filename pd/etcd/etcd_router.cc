@@ -16,16 +16,13 @@ using meta::v1::EtcdCall;
 // A leader answers these from memory, so one that takes longer has probably stopped.
 constexpr env::Duration kLeaseQueryTimeout = std::chrono::seconds(1);
 
-EtcdAnswer Hindered(EtcdAnswer::Obstacle obstacle) {
+EtcdAnswer NotLeader() {
   EtcdAnswer answer;
-  answer.set_obstacle(obstacle);
+  answer.set_obstacle(EtcdAnswer::NOT_LEADER);
   return answer;
 }
 
-absl::Status StatusOfObstacle(EtcdAnswer::Obstacle obstacle) {
-  if (obstacle == EtcdAnswer::NOT_LEADER) return absl::UnavailableError("etcdserver: no leader");
-  return features::kEtcdCommands.Refusal();
-}
+absl::Status NoLeader() { return absl::UnavailableError("etcdserver: no leader"); }
 
 absl::Status OutcomeUnknown() {
   return absl::UnavailableError(
@@ -34,7 +31,7 @@ absl::Status OutcomeUnknown() {
 
 absl::StatusOr<EtcdAnswer> AnswerOfResult(absl::StatusOr<meta::v1::Result> result) {
   if (errors::IsUndetermined(result.status())) return OutcomeUnknown();
-  if (absl::IsUnavailable(result.status())) return Hindered(EtcdAnswer::NOT_LEADER);
+  if (absl::IsUnavailable(result.status())) return NotLeader();
   if (!result.ok()) return result.status();
   EtcdAnswer answer;
   answer.set_revision(SeenRevision(result->etcd().revision()));
@@ -46,6 +43,9 @@ absl::StatusOr<EtcdAnswer> AnswerOfResult(absl::StatusOr<meta::v1::Result> resul
 }  // namespace
 
 void EtcdRouter::Call(EtcdCall call, env::Duration allowed, OnAnswer done) {
+  if (allowed <= env::Duration::zero()) {
+    return std::move(done)(absl::UnavailableError("etcdserver: request timed out"));
+  }
   const env::Instant now = keys_->clock().Now();
   const auto pending = std::make_shared<Pending>(
       Pending{std::move(call), std::move(done), now + std::min(allowed, kPatience),
@@ -67,7 +67,7 @@ void EtcdRouter::Sync(const pdpb::RequestHeader& caller, rpc::Done done) {
 void EtcdRouter::Attempt(const PendingPtr& pending) {
   if (pending->call.body_case() == EtcdCall::BODY_NOT_SET) {
     return keys_->Sync([this, pending](const absl::Status& status) {
-      OnAttempt(pending, Hindered(status.ok() ? EtcdAnswer::NONE : EtcdAnswer::NOT_LEADER));
+      OnAttempt(pending, status.ok() ? EtcdAnswer() : NotLeader());
     });
   }
   if (network_.loop == nullptr || keys_->leadership().leader() == members_->self().id) {
@@ -80,7 +80,7 @@ void EtcdRouter::Attempt(const PendingPtr& pending) {
   // leader first and can be repeated, so only writes in flight at the moment of a failure are lost.
   keys_->Sync([this, pending](const absl::Status& status) {
     if (status.ok()) return Forward(pending);
-    OnAttempt(pending, Hindered(EtcdAnswer::NOT_LEADER));
+    OnAttempt(pending, NotLeader());
   });
 }
 
@@ -88,42 +88,39 @@ void EtcdRouter::Forward(const PendingPtr& pending) {
   const std::optional<Member> leader = members_->Find(keys_->leadership().leader());
   const env::Duration left = pending->abandoned - keys_->clock().Now();
   if (!leader.has_value() || left <= env::Duration::zero()) {
-    return OnAttempt(pending, Hindered(EtcdAnswer::NOT_LEADER));
+    return OnAttempt(pending, NotLeader());
   }
   const bool writes = pending->call.has_command();
-  rpc::CallUnary<EtcdAnswer>(
-      network_.loop, network_.channels->Get(leader->address), kEtcdServeMethod, pending->call,
-      {.timeout = std::min(left, writes ? kPatience : kLeaseQueryTimeout),
-       .wait_for_ready = writes},
-      [this, pending, writes](absl::StatusOr<EtcdAnswer> answer) {
-        const absl::Status status = answer.status();
-        if (absl::IsUnimplemented(status)) {
-          answer = Hindered(EtcdAnswer::OLD_CLUSTER_VERSION);
-        } else if (absl::IsUnavailable(status) || absl::IsDeadlineExceeded(status) ||
-                   absl::IsCancelled(status)) {
-          if (writes && !rpc::WasNotExecuted(status)) return Finish(pending, OutcomeUnknown());
-          answer = Hindered(EtcdAnswer::NOT_LEADER);
-        }
-        OnAttempt(pending, std::move(answer));
-      });
+  auto on_answer = [this, pending, writes](absl::StatusOr<EtcdAnswer> answer) {
+    const absl::Status status = answer.status();
+    if (absl::IsUnavailable(status) || absl::IsDeadlineExceeded(status) ||
+        absl::IsCancelled(status)) {
+      if (writes && !rpc::WasNotExecuted(status)) return Finish(pending, OutcomeUnknown());
+      answer = NotLeader();
+    }
+    OnAttempt(pending, std::move(answer));
+  };
+  const env::Duration timeout = std::min(left, writes ? kPatience : kLeaseQueryTimeout);
+  rpc::CallUnary<EtcdAnswer>(network_.loop, network_.channels->Get(leader->address),
+                             kEtcdServeMethod, pending->call,
+                             {.timeout = timeout, .wait_for_ready = writes}, std::move(on_answer));
 }
 
 void EtcdRouter::OnAttempt(const PendingPtr& pending, absl::StatusOr<EtcdAnswer> answer) {
   if (!answer.ok() || answer->obstacle() == EtcdAnswer::NONE) {
     return Finish(pending, std::move(answer));
   }
-  // An old cluster version is waited for too: a new cluster raises it within its first seconds.
-  Retry(pending, StatusOfObstacle(answer->obstacle()));
+  Retry(pending);
 }
 
-void EtcdRouter::Retry(const PendingPtr& pending, absl::Status why) {
+void EtcdRouter::Retry(const PendingPtr& pending) {
   rpc::EventLoop* const loop = network_.loop;
   if (loop == nullptr || loop->stopping() || keys_->clock().Now() >= pending->deadline) {
-    return Finish(pending, std::move(why));
+    return Finish(pending, NoLeader());
   }
-  loop->RunAfter(kRetryInterval, [this, pending, why = std::move(why)] {
+  loop->RunAfter(kRetryInterval, [this, pending] {
     if (network_.loop->stopping() || keys_->clock().Now() >= pending->abandoned) {
-      return Finish(pending, why);
+      return Finish(pending, NoLeader());
     }
     Attempt(pending);
   });
@@ -144,11 +141,8 @@ void EtcdRouter::Serve(const EtcdCall& call, EtcdAnswer* answer, rpc::Done done)
 
 void EtcdRouter::Execute(const EtcdCall& call, OnAnswer done) {
   const std::shared_ptr<LeaderState> state = keys_->leadership().Current();
-  if (state == nullptr) return std::move(done)(Hindered(EtcdAnswer::NOT_LEADER));
+  if (state == nullptr) return std::move(done)(NotLeader());
   if (!call.has_command()) return std::move(done)(AnswerFromTimers(*state, call));
-  if (!state->version.load().Has(features::kEtcdCommands)) {
-    return std::move(done)(Hindered(EtcdAnswer::OLD_CLUSTER_VERSION));
-  }
   keys_->Run(state, call.caller(), call.command(),
              [done = std::move(done)](absl::StatusOr<meta::v1::Result> result) mutable {
                std::move(done)(AnswerOfResult(std::move(result)));
@@ -167,7 +161,7 @@ EtcdAnswer EtcdRouter::AnswerFromTimers(LeaderState& state, const EtcdCall& call
     }
   }
   // A deposed leader's renewal would not count.
-  return keys_->leadership().StillLeads(state) ? answer : Hindered(EtcdAnswer::NOT_LEADER);
+  return keys_->leadership().StillLeads(state) ? answer : NotLeader();
 }
 
 }  // namespace flotilla::pd

@@ -47,9 +47,8 @@ class EtcdRouter {
   EtcdRouter(const Members* members, SharedKeys* keys, MemberNetwork network)
       : members_(members), keys_(keys), network_(network) {}
 
-  // Unavailable: there is no leader, or the outcome is unknown. FailedPrecondition: the cluster
-  // version is below 0.3.0. Other errors are the call's refusal.
-  // The client waits for `allowed`.
+  // Unavailable: there is no leader, or the outcome is unknown. Other errors are the call's
+  // refusal. The client waits for `allowed`.
   void Call(meta::v1::EtcdCall call, env::Duration allowed, OnAnswer done);
   // OK: this member has applied everything that was acknowledged before. `done` may run on the Raft
   // worker.
@@ -74,8 +73,8 @@ class EtcdRouter {
   void Attempt(const PendingPtr& pending);
   void Forward(const PendingPtr& pending);
   void OnAttempt(const PendingPtr& pending, absl::StatusOr<meta::v1::EtcdAnswer> answer);
-  // Fails the call with `why` if its time is over.
-  void Retry(const PendingPtr& pending, absl::Status why);
+  // Fails the call if its time is over.
+  void Retry(const PendingPtr& pending);
   static void Finish(const PendingPtr& pending, absl::StatusOr<meta::v1::EtcdAnswer> answer);
 
   void Execute(const meta::v1::EtcdCall& call, OnAnswer done);

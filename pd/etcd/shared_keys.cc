@@ -16,7 +16,6 @@
 #include "pd/api/gc_api.h"
 #include "pd/leader/gc_driver.h"
 #include "pd/meta/etcd_txn.h"
-#include "pd/meta/member.h"
 #include "pd/meta/meta_keys.h"
 #include "pd/meta/meta_reader.h"
 
@@ -108,18 +107,6 @@ int64_t SharedKeys::NextRevision(int64_t seen) const {
 
 uint64_t SharedKeys::ClusterId() const { return MustRead(store_->reader().Cluster()).cluster_id(); }
 
-absl::StatusOr<meta::v1::EtcdEvents> SharedKeys::Plan(const LeaderState& state,
-                                                      const Changes& changes) const {
-  const MetaReader reader = store_->reader().Frozen();
-  ASSIGN_OR_RETURN(meta::v1::EtcdEvents events, PlanEtcdChanges(reader, changes));
-  // From cluster version 0.3.0 on, the command itself applies the quotas.
-  if (!state.version.load().Has(features::kEtcdCommands)) {
-    meta::v1::EtcdTotals totals = EtcdTotalsOf(reader);
-    RETURN_IF_ERROR(ChargeKeyQuotas(events, &KeyQuota::keys_before_0_3, totals));
-  }
-  return events;
-}
-
 absl::Status SharedKeys::FollowSafePoint(const LeaderState& state,
                                          const pdpb::RequestHeader& caller, const std::string& key,
                                          const std::string& value) {
@@ -156,7 +143,7 @@ void SharedKeys::Run(const std::shared_ptr<LeaderState>& state, const pdpb::Requ
 void SharedKeys::Change(const pdpb::RequestHeader& caller, Changes changes, OnChanged done) {
   const std::shared_ptr<LeaderState> state = leadership_->Current();
   if (state == nullptr) return std::move(done)(NotLeaderStatus());
-  const absl::StatusOr<meta::v1::EtcdEvents> planned = Plan(*state, changes);
+  const absl::StatusOr<meta::v1::EtcdEvents> planned = PlanEtcdChanges(reader().Frozen(), changes);
   if (!planned.ok()) return std::move(done)(planned.status());
   for (const meta::v1::EtcdEvents::Event& event : planned->events()) {
     const absl::Status status =
@@ -165,14 +152,7 @@ void SharedKeys::Change(const pdpb::RequestHeader& caller, Changes changes, OnCh
   }
   meta::v1::Command command;
   *command.mutable_audit() = DescribeEvents(caller, *planned);
-  if (store_->MayPropose(features::kSharedKeyChanges)) {
-    *command.mutable_change_etcd() = std::move(changes);
-  } else if (changes.changes_size() == 1 && !changes.changes(0).deletes()) {
-    command.mutable_put_etcd()->set_key(changes.changes(0).key());
-    command.mutable_put_etcd()->set_value(changes.changes(0).value());
-  } else {
-    return std::move(done)(features::kSharedKeyChanges.Refusal());
-  }
+  *command.mutable_change_etcd() = std::move(changes);
   ProposeAudited(store_, state->term, std::move(command),
                  [done = std::move(done)](absl::StatusOr<meta::v1::Result> result) mutable {
                    if (!result.ok()) return std::move(done)(result.status());

@@ -79,11 +79,10 @@ class SharedKeys {
   int64_t NextRevision(int64_t seen) const;
 
   // Makes all changes or none, on the leader. Unavailable: another member leads. InvalidArgument:
-  // what PutEtcd and ChangeEtcd refuse, and a safe point that lies in the future.
-  // ResourceExhausted: see KeyQuota. FailedPrecondition: a member of PD is too old.
+  // what ChangeEtcd refuses, and a safe point that lies in the future. ResourceExhausted: see
+  // KeyQuota.
   void Change(const pdpb::RequestHeader& caller, Changes changes, OnChanged done);
-  // Proposes a write of etcd's API, and answers as MetaStore::Propose. REQUIRES: the cluster
-  // version is 0.3.0 or higher.
+  // Proposes a write of etcd's API, and answers as MetaStore::Propose.
   void Run(const std::shared_ptr<LeaderState>& state, const pdpb::RequestHeader& caller,
            const meta::v1::EtcdCommand& etcd, MetaStore::Callback done);
 
@@ -93,8 +92,6 @@ class SharedKeys {
   const env::Clock& clock() const { return *clock_; }
 
  private:
-  // Returns the events that the changes would cause now.
-  absl::StatusOr<meta::v1::EtcdEvents> Plan(const LeaderState& state, const Changes& changes) const;
   // If the put moves the safe point: checks the target, and records the caller as an application.
   absl::Status FollowSafePoint(const LeaderState& state, const pdpb::RequestHeader& caller,
                                const std::string& key, const std::string& value);

@@ -56,7 +56,6 @@ const char* HolderOf(const GcStatus& status) {
 
 void NoteGcApplication(MetaStore& store, const LeaderState& state, const env::Clock& clock,
                        std::string caller, uint64_t target) {
-  if (!state.version.load().Has(features::kGcYielding)) return;
   const auto target_ms = static_cast<int64_t>(target >> kLogicalBits);
   int64_t now_ms = state.tso->PhysicalNow();
   // Some applications compute the target from their own clocks. If timestamps are far ahead of
@@ -89,8 +88,7 @@ void GcDriver::Tick(const std::shared_ptr<LeaderState>& state) {
   next_tick_ = now + kTickInterval;
   state->timestamps.Note(state->tso->PhysicalNow());
   GcRounds& rounds = state->gc;
-  if (!state->version.load().Has(features::kGc) ||
-      (!rounds.has_txn_data() && rounds.requested() == 0)) {
+  if (!rounds.has_txn_data() && rounds.requested() == 0) {
     automatic_since_ = now;
     return;
   }

@@ -86,7 +86,7 @@ void DescribeGc(const LeaderState& state, const MetaReader& reader, const env::C
   status.set_automatic(config.automatic);
   status.set_retention_ms(static_cast<uint64_t>(env::Millis(config.retention)));
   status.set_reader_limit_ms(static_cast<uint64_t>(env::Millis(config.reader_limit)));
-  status.set_supported(state.version.load().Has(features::kGc));
+  status.set_supported(true);
   state.gc.Describe(points, status);
   status.set_tidb_since_ms(points.tidb_since_ms());
   if (points.tidb_since_ms() != 0) status.set_tidb_servers(CountTidbServers(reader));

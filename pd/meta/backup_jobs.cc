@@ -161,15 +161,6 @@ absl::Status CheckJobsChange(const JobsChange& change) {
   return absl::OkStatus();
 }
 
-const Feature& FeatureOf(const JobsChange& change) {
-  if (change.has_promote_mirror() || change.set_mirror().writer() != 0) return features::kStandbys;
-  if (change.has_record_takeover()) return features::kLossRecords;
-  const backup::v1::Schedule& schedule = change.set_schedule();
-  const bool has_options =
-      schedule.keep_for_ms() != 0 || schedule.has_log() || schedule.time_limit_ms() != 0;
-  return has_options ? features::kScheduleOptions : features::kBackupJobs;
-}
-
 MetaCommands::ResultOr MetaCommands::Do(const JobsChange& command) {
   backup::v1::Jobs jobs = MustRead(reader_->BackupJobs());
   RETURN_IF_ERROR(ApplyJobsChange(jobs, command, now_ms_));

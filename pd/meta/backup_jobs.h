@@ -5,7 +5,6 @@
 #include <cstdint>
 
 #include "absl/status/status.h"
-#include "common/base/release.h"
 #include "flotilla/backup_jobs.pb.h"
 #include "pd/meta/meta_reader.h"
 
@@ -17,8 +16,6 @@ inline constexpr int64_t kLogRetryMs = 20'000;
 
 // InvalidArgument names the field and its limit.
 absl::Status CheckJobsChange(const backup::v1::JobsChange& change);
-// What the cluster version must allow.
-const Feature& FeatureOf(const backup::v1::JobsChange& change);
 
 // Is the time too far ahead to be explained by the skew between two clocks?
 inline bool IsInFuture(int64_t time_ms, int64_t now_ms) { return time_ms > now_ms + 60'000; }

@@ -10,14 +10,11 @@
 #include "common/base/status_macros.h"
 #include "common/rpc/forwarder.h"
 #include "pd/member/replica.h"
-#include "pd/meta/cluster_version.h"
 
 namespace flotilla::pd {
 
 inline absl::StatusOr<rpc::Forwarder::Targets> ForwardingTargets(Replica& replica) {
   using Target = rpc::Forwarder::Target;
-  ASSIGN_OR_RETURN(const auto cluster, replica.store().reader().Cluster());
-  RETURN_IF_ERROR(VersionOf(cluster).Check(features::kForwarding));
   ASSIGN_OR_RETURN(const auto stores, replica.store().reader().Stores());
   rpc::Forwarder::Targets targets;
   for (const metapb::Store& store : stores) {

@@ -5,7 +5,6 @@
 #include <google/protobuf/text_format.h>
 
 #include <string>
-#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "pd/etcd/etcd_api.h"
@@ -31,8 +30,6 @@ inline std::string PairsText(const google::protobuf::RepeatedPtrField<mvccpb::Ke
 
 class EtcdFixture : public LeaderFixture {
  protected:
-  explicit EtcdFixture(ScheduleConfig schedule = {}) : LeaderFixture(std::move(schedule)) {}
-
   // The call's status is in `status_`.
   template <typename Request, typename Response, typename Reply>
   Response Etcd(void (EtcdApi::*method)(const Request&, Response*, Reply),

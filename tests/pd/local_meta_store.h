@@ -11,7 +11,6 @@
 #include "common/base/check.h"
 #include "pd/leader/leadership.h"
 #include "pd/meta/key_history.h"
-#include "pd/meta/member.h"
 #include "pd/meta/meta_state_machine.h"
 #include "pd/meta/meta_store.h"
 #include "tests/memory/memory_file_system.h"
@@ -70,12 +69,7 @@ class LocalMetaStore final : public MetaStore {
   void Read(ReadCallback callback) override { std::move(callback)(absl::OkStatus()); }
   MetaReader reader() const override { return MetaReader(&engine_); }
 
-  bool AllMembersKnow(uint32_t command_level) const override {
-    return command_level <= command_level_;
-  }
   absl::Status RefuseOlder(Release) override { return absl::OkStatus(); }
-  // Of the oldest member.
-  void SetCommandLevel(uint32_t level) { command_level_ = level; }
 
   // The term in which proposals are taken; 0: none.
   void Lead(Term term) { leading_ = term; }
@@ -130,7 +124,6 @@ class LocalMetaStore final : public MetaStore {
   MetaStateMachine machine_{&engine_, Voters({PeerId(1)})};
   KeyHistory history_;
   Term leading_;
-  uint32_t command_level_ = kCommandLevel;
   Index index_{1};
   bool held_ = false;
   std::vector<std::pair<meta::v1::Command, Callback>> waiting_;

@@ -112,13 +112,6 @@ TEST_F(AuditTest, OutlivesTheLeaderAndIsBounded) {
   EXPECT_EQ(Entries(3).size(), 1u);
 }
 
-TEST_F(AuditTest, IsNotReplicatedToMembersThatDoNotKnowIt) {
-  store_.SetCommandLevel(0);
-  SetWeight(2);
-  EXPECT_TRUE(Entries().empty());
-  EXPECT_EQ(store_.reader().StoreSettings(1)->region_weight(), 2) << "the change itself is made";
-}
-
 TEST_F(AuditTest, ARefusedCommandLeavesNoEntry) {
   meta::v1::Command command;
   command.mutable_remove_store()->set_store_id(99);

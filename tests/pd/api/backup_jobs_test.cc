@@ -46,7 +46,6 @@ class BackupJobsTest : public LeaderFixture {
 
   BackupJobsTest() {
     Bootstrap();
-    leadership_.Current()->version = kRelease0_3;
     clock_.SetWallMillis(kMidnight);
   }
 
@@ -313,8 +312,6 @@ TEST_F(BackupJobsTest, OneProcessAtATimeSavesAMirrorAndNoneAfterItsPromotion) {
     change.mutable_set_mirror()->set_revision(revision);
     return Change(change);
   };
-  EXPECT_THAT(save(10, 1), HasSubstr("cluster version 0.4.0"));
-  leadership_.Current()->version = kRelease0_4;
   for (const uint64_t revision : {1, 3, 2}) EXPECT_EQ(save(10, revision), "");
   EXPECT_THAT(save(20, 3), HasSubstr("has just saved"));
   EXPECT_EQ(save(20, 4), "");
@@ -333,8 +330,6 @@ TEST_F(BackupJobsTest, OneProcessAtATimeSavesAMirrorAndNoneAfterItsPromotion) {
 TEST_F(BackupJobsTest, ARunEndsAtItsTimeLimit) {
   JobsChange change = Hourly("a");
   change.mutable_set_schedule()->set_time_limit_ms(kMinute);
-  EXPECT_THAT(Change(change), HasSubstr("cluster version 0.4.0"));
-  leadership_.Current()->version = kRelease0_4;
   ASSERT_EQ(Change(change), "");
   ASSERT_EQ(RunsAt(0), 1u);
   clock_.Advance(std::chrono::seconds(61));
@@ -344,7 +339,6 @@ TEST_F(BackupJobsTest, ARunEndsAtItsTimeLimit) {
 }
 
 TEST_F(BackupJobsTest, ALogRunsBesideTheBackupsAndBeginsAgainAfterAFailure) {
-  leadership_.Current()->version = kRelease0_4;
   JobsChange change = Hourly("a");
   change.mutable_set_schedule()->set_has_log(true);
   ASSERT_EQ(Change(change), "");
@@ -361,15 +355,6 @@ TEST_F(BackupJobsTest, ALogRunsBesideTheBackupsAndBeginsAgainAfterAFailure) {
   ASSERT_EQ(Change(Deletion("a")), "");
   Poll();
   EXPECT_FALSE(runs_[2].is_alive);
-}
-
-TEST_F(BackupJobsTest, NothingIsProposedThatAnOlderMemberCouldNotApply) {
-  leadership_.Current()->version = kRelease0_2;
-  const Index before = store_.index();
-  EXPECT_THAT(Change(Hourly("a")), HasSubstr("cluster version 0.3.0"));
-  EXPECT_THAT(Record(BackupAt(kMidnight)), HasSubstr("cluster version 0.3.0"));
-  EXPECT_EQ(store_.index(), before);
-  EXPECT_FALSE(Jobs().header().has_error());
 }
 
 TEST_F(BackupJobsTest, ClientsRecordOnlyBackupsOfThePastAndTheNewestCounts) {
@@ -400,10 +385,13 @@ TEST_F(BackupJobsTest, FeedsAreTheBarriersWithTheirPrefixUntilTheyExpire) {
   EXPECT_EQ(Jobs().feeds_size(), 0);
 }
 
-TEST_F(BackupJobsTest, OnlyPdDatesATakeoverAndOnlyInANewCluster) {
+TEST_F(BackupJobsTest, OnlyPdDatesATakeover) {
   JobsChange change;
   change.mutable_record_takeover();
-  EXPECT_THAT(Change(change), HasSubstr("0.5.0"));
+  EXPECT_EQ(Change(change), "");
+  keyspace::v1::GetSuccessionResponse succession;
+  DescribeTakeovers(MustRead(store_.reader().BackupJobs()), "", succession);
+  EXPECT_NE(succession.taken_over_at(), 0u);
   change.set_timestamp(1);
   EXPECT_THAT(Change(change), HasSubstr("no change that a client may make"));
 }

@@ -206,7 +206,7 @@ TEST_F(ClusterApiTest, UnknownStoreIsToldInTheWordsThatClientsLookFor) {
 }
 
 TEST(StoreVersionTest, Forms) {
-  for (const char* good : {"", "8.5.0", "v8.5.0", "8.5.0-alpha.1", "8.5.0+build", "0.1.0"}) {
+  for (const char* good : {"", "8.5.0", "v8.5.0", "8.5.0-alpha.1", "8.5.0+build", "0.6.0"}) {
     EXPECT_TRUE(CheckStoreVersion(good).ok()) << good;
   }
   for (const char* bad : {"8", "8.5", "8.5.x", "8..0", "eight", "8.5.0.1", "v"}) {

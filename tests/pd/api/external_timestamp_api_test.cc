@@ -50,11 +50,5 @@ TEST_F(ExternalTimestampApiTest, IsNotLaterThanTimestampsOfPd) {
   EXPECT_EQ(Get(), 0u);
 }
 
-TEST_F(ExternalTimestampApiTest, WaitsForTheUpgradeOfAllMembers) {
-  store_.SetCommandLevel(0);
-  EXPECT_EQ(Set(1), pdpb::UNKNOWN);
-  EXPECT_EQ(Get(), 0u);
-}
-
 }  // namespace
 }  // namespace flotilla::pd

@@ -61,7 +61,7 @@ TEST_F(GcApiTest, AKeyspaceWithSafePointsOfItsOwnIsRefused) {
 }
 
 TEST_F(GcApiTest, ARequestForOneKeyspaceMovesNoSafePoint) {
-  // As release 0.2.0 created it.
+  // The API refuses this configuration, but stored keyspaces may have it.
   meta::v1::Command command;
   command.mutable_create_keyspace()->set_name("tenant");
   (*command.mutable_create_keyspace()->mutable_config())["gc_management_type"] = "keyspace_level";

@@ -21,10 +21,7 @@ namespace {
 
 class GcDriverTest : public LeaderFixture {
  protected:
-  explicit GcDriverTest(ScheduleConfig schedule = WithoutNotice())
-      : LeaderFixture(std::move(schedule)) {
-    Bootstrap();
-  }
+  GcDriverTest() : LeaderFixture(WithoutNotice()) { Bootstrap(); }
   static ScheduleConfig WithoutNotice() {
     ScheduleConfig schedule;
     schedule.gc.notice = {};
@@ -467,24 +464,6 @@ TEST_F(GcWithTidbTest, ABarrierHoldsTheRound) {
   EXPECT_EQ(RunTidbRound(SecondsAgo(600)), barrier.barrier_ts());
   Pass(2);
   EXPECT_EQ(orders_.collect_point(), barrier.barrier_ts());
-}
-
-class GcBeforeTheUpgradeTest : public GcDriverTest {
- protected:
-  GcBeforeTheUpgradeTest() : GcDriverTest(Held()) {}
-  static ScheduleConfig Held() {
-    ScheduleConfig schedule;
-    schedule.raise_cluster_version = false;
-    return schedule;
-  }
-};
-
-TEST_F(GcBeforeTheUpgradeTest, NothingMoves) {
-  Pass(70);
-  EXPECT_THAT(RunGc(0).header().error().message(), ::testing::HasSubstr("0.2.0"));
-  EXPECT_EQ(Status().txn_safe_point(), 0u);
-  Drive(SecondsAgo(3600));
-  EXPECT_FALSE(Status().has_application()) << "older members would not store it";
 }
 
 }  // namespace

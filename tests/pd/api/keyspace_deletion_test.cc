@@ -85,18 +85,6 @@ TEST_F(KeyspaceDeletionTest, TheDefaultKeyspaceStays) {
   EXPECT_THAT(Delete("DEFAULT").header().error().message(), HasSubstr("cannot be deleted"));
 }
 
-TEST_F(KeyspaceDeletionTest, ServersThatDoNotKnowOfItMustBeUpgradedFirst) {
-  Create("orders");
-  store_.SetCommandLevel(0);
-  EXPECT_THAT(Delete("orders").header().error().message(),
-              HasSubstr("upgrade all PD members and stores first"));
-  store_.SetCommandLevel(kCommandLevel);
-  metapb::Store old = MakeStore(2);
-  old.clear_git_hash();
-  leadership_.Current()->cluster.PutStore(old);
-  EXPECT_THAT(Delete("orders").header().error().message(), HasSubstr("store 2 at 127.0.0.1:20002"));
-}
-
 TEST_F(KeyspaceDeletionTest, StoresHearOfItUntilTheyHaveRemovedItsKeys) {
   const uint32_t first = Create("a");
   const uint32_t second = Create("b");

@@ -46,9 +46,6 @@ class KeyspaceGroupsTest : public LeaderFixture {
 };
 
 TEST_F(KeyspaceGroupsTest, AConfigThatCouldDivideAGroupIsRefused) {
-  leadership_.Current()->version = kRelease0_1;
-  EXPECT_THAT(Create({{"group-separator", ":"}}), HasSubstr("cluster version 0.2.0 is required"));
-  leadership_.Current()->version = kRelease0_2;
   EXPECT_THAT(Create({{"group-separator", ""}}), HasSubstr("1 to 8 ASCII"));
   EXPECT_THAT(Create({{"group-separator", ":"}, {"partitioning", "hash"}}),
               HasSubstr("use hash-group"));
@@ -58,7 +55,6 @@ TEST_F(KeyspaceGroupsTest, AConfigThatCouldDivideAGroupIsRefused) {
 }
 
 TEST_F(KeyspaceGroupsTest, APlacementRuleMustNotDivideAGroup) {
-  leadership_.Current()->version = kRelease0_2;
   ASSERT_EQ(Create({{"group-separator", ":"}}), "");
   for (const bool is_start : {true, false}) {
     EXPECT_THAT(SetRule("cart7:x", is_start), HasSubstr("use the group's start \"cart7:\""));
@@ -68,7 +64,6 @@ TEST_F(KeyspaceGroupsTest, APlacementRuleMustNotDivideAGroup) {
 }
 
 TEST_F(KeyspaceGroupsTest, TheNumberOfAnArcIsNoSeparatorInARule) {
-  leadership_.Current()->version = kRelease0_2;
   ASSERT_EQ(Create({{"group-separator", ":"}, {"partitioning", "hash-group"}, {"arcs", "64"}}), "");
   const std::string arc{'\0', ':'};
   EXPECT_EQ(SetRule(arc + "cart7:", /*is_start=*/true), "");

@@ -18,10 +18,7 @@ using ::testing::HasSubstr;
 
 class KeyspaceHistoryTest : public LeaderFixture {
  protected:
-  KeyspaceHistoryTest() {
-    Bootstrap();
-    leadership_.Current()->version = kRelease0_3;
-  }
+  KeyspaceHistoryTest() { Bootstrap(); }
   // The error, if any.
   std::string Create(const std::string& name, const std::map<std::string, std::string>& config) {
     keyspace::v1::CreateKeyspaceRequest request;
@@ -55,17 +52,14 @@ TEST_F(KeyspaceHistoryTest, TheIdShowsTheHistory) {
   EXPECT_EQ(store_.reader().DeletedKeyspaces()->ranges(0).first(), 1 | kHistoryBit);
 }
 
-TEST_F(KeyspaceHistoryTest, ItNeedsRangesAndTheClusterVersion) {
+TEST_F(KeyspaceHistoryTest, ItNeedsRanges) {
   EXPECT_THAT(Create("a", {{"history", "false"}}), HasSubstr("history is true, or is left out"));
   EXPECT_THAT(Create("a", {{"history", "true"}, {"partitioning", "hash"}, {"arcs", "4"}}),
               HasSubstr("must be partitioned by range"));
-  leadership_.Current()->version = kRelease0_2;
-  EXPECT_THAT(Create("a", {{"history", "true"}}), HasSubstr("cluster version 0.3.0 is required"));
-  leadership_.Current()->version = kRelease0_3;
   EXPECT_EQ(Create("a", {{"history", "true"}, {"partitioning", "range"}}), "");
 }
 
-TEST_F(KeyspaceHistoryTest, AnEntryOfAnOlderReleaseIsAppliedAsBefore) {
+TEST_F(KeyspaceHistoryTest, AReplayedEntryWithoutTheFlagCreatesNoHistory) {
   meta::v1::Command command;
   command.mutable_create_keyspace()->set_name("a");
   (*command.mutable_create_keyspace()->mutable_config())["history"] = "true";

@@ -20,7 +20,6 @@ TEST_F(PdUsersTest, OnlyThePresentProcessOfAMirrorChangesTheRightsOfItsStandby) 
     return Try(api_, &AuthApi::Change,
                absl::StrCat("change { name: 'ada' mark_mirrored: true } mirror_writer: ", writer));
   };
-  CHECK_OK(apply("raise_cluster_version { version: '0.5.0' }"));
   CHECK_OK(apply("change_backup_jobs { set_mirror { name: '1' writer: 7 } }"));
   EXPECT_THAT(as_writer(6), HasSubstr("no longer the standby"));
   EXPECT_EQ(as_writer(7), "");
@@ -32,10 +31,8 @@ TEST_F(PdUsersTest, OnlyThePresentProcessOfAMirrorChangesTheRightsOfItsStandby) 
 }
 
 TEST_F(PdUsersTest, AStandbyReachesEachStateOfItsSourceInOneRound) {
-  for (const char* command : {"raise_cluster_version { version: '0.5.0' }",
-                              "change_backup_jobs { set_mirror { name: '1' writer: 7 } }"}) {
-    CHECK_OK(store_.Apply(FromText<meta::v1::Command>(command)).status());
-  }
+  const char* const command = "change_backup_jobs { set_mirror { name: '1' writer: 7 } }";
+  CHECK_OK(store_.Apply(FromText<meta::v1::Command>(command)).status());
   const auto changes = [this](const auth::v1::State& source) {
     api_.RunOnce();
     return auth::ChangesToFollow(source, *users_.directory.state(), clock_.WallMillis() / 1000);

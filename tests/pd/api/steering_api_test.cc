@@ -344,8 +344,6 @@ TEST_F(SteeringApiTest, OptionsOfStoresAreCheckedAndGivenToAllStores) {
   reset.add_reset("store.snapshot.bytes-per-second");
   EXPECT_FALSE(Call(policies_, &PolicyApi::SetOptions, reset).header().has_error());
   EXPECT_TRUE(given().empty());
-  store_.SetCommandLevel(0);
-  EXPECT_THAT(Set("store.log.level", "debug").header().error().message(), HasSubstr("upgrade"));
 }
 
 TEST_F(SteeringApiTest, ATemporaryOptionEndsByItself) {
@@ -374,11 +372,6 @@ TEST_F(SteeringApiTest, ATemporaryOptionEndsByItself) {
   (*request.mutable_values())["store.log.level"] = "debug";
   EXPECT_THAT(Call(policies_, &PolicyApi::SetOptions, request).header().error().message(),
               HasSubstr("only PD options can be set temporarily"));
-  request.clear_values();
-  (*request.mutable_values())[name] = "9";
-  store_.SetCommandLevel(0);
-  EXPECT_THAT(Call(policies_, &PolicyApi::SetOptions, request).header().error().message(),
-              HasSubstr("upgrade"));
 }
 
 TEST_F(SteeringApiTest, AnOptionOfAnotherVersionCanBeReset) {

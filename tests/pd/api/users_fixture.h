@@ -16,15 +16,8 @@ namespace flotilla::pd {
 
 class PdUsersTest : public EtcdFixture {
  protected:
-  static ScheduleConfig HeldVersion() {
-    ScheduleConfig config;
-    config.raise_cluster_version = false;
-    return config;
-  }
-
-  PdUsersTest() : EtcdFixture(HeldVersion()) {
+  PdUsersTest() {
     Bootstrap();
-    RaiseVersion("0.4.0");
     CHECK_OK(store_.Apply(FromText<meta::v1::Command>("create_keyspace { name: 'own' }")).status());
     Call(api_, &AuthApi::Follow,
          FromText<auth::v1::FollowRequest>("store_id: 1 key_format: FORMAT_V2"));
@@ -34,11 +27,6 @@ class PdUsersTest : public EtcdFixture {
         "");
   }
 
-  void RaiseVersion(const char* version) {
-    meta::v1::Command raise;
-    raise.mutable_raise_cluster_version()->set_version(version);
-    CHECK_OK(store_.Apply(raise).status());
-  }
   void Become(const std::string& name) { caller_ = users_.Named({name}); }
   // These return the refusal, or an empty text.
   template <typename Api, typename Request, typename Response, typename Reply>

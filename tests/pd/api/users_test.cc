@@ -92,10 +92,6 @@ TEST_F(PdUsersTest, NothingComesBackWithAName) {
 }
 
 TEST_F(PdUsersTest, ADeletedUsersCertificateGainsNeitherARoleNorAnotherName) {
-  ASSERT_EQ(Change("name: 'early' create {}"), "");
-  ASSERT_EQ(Change("name: 'early' remove { keeps_name: true }"), "");
-  EXPECT_EQ(users_.directory.state()->head().deleted_users_size(), 0) << "older members differ";
-  RaiseVersion("0.5.0");
   const auto is_refused = [this](const std::string& other) {
     return !users_.Named({"bob", other})->CheckCall("a method", auth::kUsers).ok();
   };
@@ -115,7 +111,6 @@ TEST_F(PdUsersTest, ADeletedUsersCertificateGainsNeitherARoleNorAnotherName) {
 }
 
 TEST_F(PdUsersTest, ARestoreBringsTheNamesOfDeletedUsers) {
-  RaiseVersion("0.5.0");
   Restore("head { deleted_users: ['ada', 'bob'] }");
   EXPECT_TRUE(users_.Named({"bob"})->is_deleted);
   EXPECT_FALSE(users_.Named({"ada"})->is_deleted) << "a restore removes no user";
@@ -146,24 +141,24 @@ TEST_F(PdUsersTest, OnlyAdministratorsAdvanceGcOrTouchTheBarriersOfTidb) {
 
 TEST_F(PdUsersTest, AUserHasOnlyItsOwnBarriersAndNotForLong) {
   Become("flotilla-admin");
-  ASSERT_EQ(SetBarrier("nightly", 7200), "");
+  ASSERT_EQ(SetBarrier("nightly~ada", 7200), "");
   Become("ada");
   EXPECT_THAT(SetBarrier("nightly", 1), HasSubstr("belongs to another user"));
   EXPECT_THAT(DeleteBarrier("nightly"), HasSubstr("belongs to another user"));
   EXPECT_THAT(SetBarrier("own", auth::kDefaultBarrierLifeSeconds + 1), HasSubstr("--barrier-life"));
   EXPECT_THAT(SetBarrier("own", 60, auth::kDefaultBarrierLifeSeconds), HasSubstr("--barrier-life"));
   ASSERT_EQ(SetBarrier("feed-own", 86'400), "");
-  EXPECT_EQ(LastAudit(), "ada set feed own");
+  EXPECT_EQ(LastAudit(), "ada set feed own~ada");
   EXPECT_EQ(Call(gc_, &GcApi::GetStatus, gc::v1::GetStatusRequest()).barriers_size(), 1);
   EXPECT_EQ(Call(gc_, &GcApi::GetGCState, pdpb::GetGCStateRequest()).gc_state().gc_barriers_size(),
             1);
   Become("flotilla-admin");
-  ASSERT_EQ(SetBarrier("feed-own", 86'400), "");
+  ASSERT_EQ(SetBarrier("feed-own~ada", 86'400), "");
   Become("ada");
   EXPECT_EQ(DeleteBarrier("feed-own"), "") << "it is still hers";
 }
 
-TEST_F(PdUsersTest, AUsersBarriersHaveOwnNamesAndKeyspacesOnceAllServersKnowThem) {
+TEST_F(PdUsersTest, AUsersBarriersHaveOwnNamesAndKeyspacesAndItKeepsThoseUnderPlainNames) {
   const auto names = [this] {
     std::set<std::string> all;
     const auto status = Call(gc_, &GcApi::GetStatus, gc::v1::GetStatusRequest());
@@ -173,10 +168,11 @@ TEST_F(PdUsersTest, AUsersBarriersHaveOwnNamesAndKeyspacesOnceAllServersKnowThem
   const auto keyspaces = [this](const char* id) {
     return MustRead(store_.reader().Barrier(id)).value().keyspaces_size();
   };
+  // Stored data may have a user's barrier under its plain name, and for all keyspaces.
+  const auto stored = FromText<meta::v1::Command>(
+      "set_gc_barrier { barrier { barrier_id: 'old' barrier_ts: 1 owner: 'ada' } }");
+  ASSERT_TRUE(store_.Apply(stored).ok());
   Become("ada");
-  ASSERT_EQ(SetBarrier("old", 60), "");
-  EXPECT_EQ(keyspaces("old"), 0);
-  RaiseVersion("0.5.0");
   ASSERT_EQ(SetBarrier("old", 60) + SetBarrier("nightly", 60), "");
   EXPECT_EQ(keyspaces("old"), 1);
   Become("flotilla-admin");
@@ -243,8 +239,6 @@ TEST_F(PdUsersTest, AUsersLastCertificateIsReportedBeforeItExpires) {
 }
 
 TEST_F(PdUsersTest, ARoleAddsToTheGrantsAndIsRestored) {
-  EXPECT_THAT(Change("name: 'ada' role: ROLE_READ"), HasSubstr("0.5.0"));
-  RaiseVersion("0.5.0");
   const auto may_call = [this](const auth::Callers& callers) {
     return users_.Named({"ada"})->CheckCall("a method", callers).ok();
   };
@@ -295,8 +289,6 @@ class PdIssuerTest : public PdUsersTest {
       if (!meanwhile_.empty()) Change(meanwhile_);
       return keys_;
     };
-    EXPECT_THAT(SetIssuer(""), HasSubstr("0.5.0"));
-    RaiseVersion("0.5.0");
     EXPECT_EQ(SetIssuer(""), "");
   }
 

@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/rpc/caller_check.h"
 #include "pd/api/split_api.h"
 #include "pd/meta/etcd_txn.h"
 #include "tests/pd/etcd_fixture.h"
@@ -317,30 +318,16 @@ TEST_F(EtcdApiTest, RandomTransactionsAgreeWithAModelAtEveryRevision) {
   }
 }
 
-class EtcdBeforeTheUpgradeTest : public EtcdFixture {
- protected:
-  EtcdBeforeTheUpgradeTest() : EtcdFixture(Held()) {}
-  static ScheduleConfig Held() {
-    ScheduleConfig schedule;
-    schedule.raise_cluster_version = false;
-    return schedule;
-  }
-};
-
-TEST_F(EtcdBeforeTheUpgradeTest, OnlyPlainPutsAreWrittenAndWithinTheOldQuota) {
-  Grant(60);
-  EXPECT_THAT(std::string(status_.message()), HasSubstr("cluster version 0.3.0"));
-  for (int i = 0; i < 200; ++i) ASSERT_EQ(Put(absl::StrCat("/tidb/", i), "v"), i + 2);
-  Put("/tidb/more", "v");
-  EXPECT_THAT(std::string(status_.message()), HasSubstr("at most 200 keys"));
-  EXPECT_FALSE(MustRead(store_.reader().EtcdTotals()).has_value()) << "older members have none";
-  EXPECT_TRUE(MustRead(store_.reader().EtcdChanges(0)).empty());
-
-  ASSERT_TRUE(
-      store_.Apply(FromText<meta::v1::Command>("raise_cluster_version {version:'0.3.0'}")).ok());
-  RunFor(std::chrono::seconds(1));
-  EXPECT_EQ(Put("/tidb/more", "v", Grant(60)), 202);
-  EXPECT_EQ(EtcdTotalsOf(store_.reader()).groups(0).keys(), 201);
+TEST_F(EtcdApiTest, NothingIsWrittenAfterTheClientHasGivenUp) {
+  auto put = FromText<etcdserverpb::PutRequest>("key:'a'");
+  rpc::PutTimeNote(env::Duration::zero(), put);
+  CallAsIs(etcd_, &EtcdApi::Put, put);
+  EXPECT_EQ(status_, absl::UnavailableError("etcdserver: request timed out"));
+  auto txn = FromText<etcdserverpb::TxnRequest>("success { request_put { key:'b' } }");
+  rpc::PutTimeNote(env::Duration::zero(), txn);
+  CallAsIs(etcd_, &EtcdApi::Txn, txn);
+  EXPECT_EQ(status_, absl::UnavailableError("etcdserver: request timed out"));
+  EXPECT_EQ(All(), "");
 }
 
 }  // namespace

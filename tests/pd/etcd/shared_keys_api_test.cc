@@ -218,17 +218,6 @@ TEST_F(SharedKeysApiTest, AQuotaCountsAllChangesOfARequest) {
   EXPECT_TRUE(status_.ok()) << status_;
 }
 
-TEST_F(SharedKeysApiTest, OlderMembersOfPdAreGivenWhatTheyKnow) {
-  store_.SetCommandLevel(0);
-  Store("", "a", "one");
-  EXPECT_TRUE(status_.ok()) << status_;
-  EXPECT_EQ(Load("").items_size(), 1);
-  Store("", "a", "", pdpb::DELETE);
-  EXPECT_EQ(status_.code(), absl::StatusCode::kFailedPrecondition);
-  EXPECT_THAT(std::string(status_.message()), HasSubstr("all PD members and stores first"));
-  EXPECT_EQ(Load("").items_size(), 1);
-}
-
 TEST_F(SharedKeysApiTest, ChangedConfigurationIsInTheAuditLog) {
   pdpb::StoreGlobalConfigRequest request;
   request.add_changes()->set_name("a");

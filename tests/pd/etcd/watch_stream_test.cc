@@ -41,8 +41,9 @@ class WatchStreamTest : public LeaderFixture {
 
   void Put(const std::string& key, const std::string& value) {
     meta::v1::Command command;
-    command.mutable_put_etcd()->set_key(key);
-    command.mutable_put_etcd()->set_value(value);
+    auto& change = *command.mutable_change_etcd()->add_changes();
+    change.set_key(key);
+    change.set_value(value);
     ASSERT_TRUE(store_.Apply(command).ok());
   }
 

@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "common/base/check.h"
+#include "common/config/option_set.h"
 #include "pd/keyspace/hash_ring.h"
 #include "pd/keyspace/keyspace_rules.h"
 #include "tests/cluster/process_usage.h"
@@ -111,6 +112,7 @@ Simulation::Simulation(const Plan& plan, Watch watch)
 void Simulation::SaveMetadata() {
   meta::v1::Command command;
   command.mutable_init_cluster()->set_cluster_id(LoneLeader::kClusterId);
+  command.mutable_init_cluster()->set_cluster_version(std::string(config::ProductVersion()));
   leader_.Store(command);
   // Stores have the first ids.
   command.mutable_reserve_ids()->set_count(plan_.all_stores());

@@ -169,15 +169,6 @@ TEST_F(EtcdClusterTest, AWriteIsNotForwardedAfterItsClientHasGivenUp) {
   EXPECT_EQ(MustRead(At(leader, &EtcdApi::Range, "key:'k'")).kvs(0).value(), "new");
 }
 
-TEST_F(EtcdClusterTest, APlainPutWaitsAtAMemberThatDoesNotKnowTheVersionYet) {
-  const size_t leader = Leader();
-  const size_t behind = (leader + 1) % 3;
-  ASSERT_TRUE(At(leader, &EtcdApi::LeaseGrant, "TTL:60").ok());
-  Restart(behind);
-  ASSERT_LT(VersionOf(MustRead(apis_[behind]->keys.reader().Cluster())), kRelease0_3);
-  EXPECT_TRUE(At(behind, &EtcdApi::Put, "key:'k'").ok());
-}
-
 TEST_F(EtcdClusterTest, ALeaderThatIsCutOffRenewsNothing) {
   ASSERT_TRUE(At(0, &EtcdApi::LeaseGrant, "TTL:60 ID:7").ok());
   const size_t first = Leader();

@@ -21,9 +21,8 @@ namespace flotilla::pd {
 
 class PdCluster {
  public:
-  PdCluster(uint64_t seed, int members, const ScheduleConfig& schedule_config = {})
-      : schedule(schedule_config),
-        random_(env::Random(seed).Fork("pd")),
+  PdCluster(uint64_t seed, int members)
+      : random_(env::Random(seed).Fork("pd")),
         world_(seed),
         network_process_(&world_),
         network_(&network_process_, random_.Fork("network")) {
@@ -90,7 +89,7 @@ class PdCluster {
     CHECK(node.process == nullptr);
     node.process = std::make_unique<PdProcess>(&world_, node.skew_ms);
     PdProcess& process = *node.process;
-    const ReplicaOptions options{.host = host_config, .schedule = schedule, .joins = node.joins};
+    const ReplicaOptions options{.host = host_config, .joins = node.joins};
     ReplicaDependencies dependencies;
     dependencies.clock = &process.clock;
     dependencies.random = env::Random(random_.Next());
@@ -224,8 +223,7 @@ class PdCluster {
     return call->response;
   }
 
-  multiraft::HostConfig host_config;  // This and the next: of members that start from now on.
-  ScheduleConfig schedule;
+  multiraft::HostConfig host_config;  // Of members that start from now on.
 
  private:
   void TakePart(size_t i) {

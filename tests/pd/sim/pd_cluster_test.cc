@@ -7,6 +7,9 @@
 #include <set>
 #include <variant>
 
+#include "pd/meta/cluster_version.h"
+#include "pd/meta/meta_keys.h"
+
 namespace flotilla::pd {
 namespace {
 
@@ -78,25 +81,31 @@ TEST(PdClusterTest, LeaderThatWasPausedIsSilentWhenItWakes) {
   EXPECT_EQ(refused.status().code(), absl::StatusCode::kUnavailable);
 }
 
-// Nothing in its data directory would keep release 0.1.0 from being started there.
+// Nothing in its data directory would keep the previous release from being started there.
 TEST(PdClusterTest, AMemberThatIsDownHoldsTheClustersVersion) {
-  ScheduleConfig schedule;
-  schedule.raise_cluster_version = false;
-  PdCluster cluster(8, 3, schedule);
+  PdCluster cluster(8, 3);
   ASSERT_TRUE(cluster.WaitForLeader().has_value());
-  // All are known to run the new release.
+  // All are known to run the new release, but the version is still that of the previous one.
   cluster.world().RunFor(seconds(5));
-  cluster.schedule.raise_cluster_version = true;
-  for (size_t i = 0; i < 3; ++i) cluster.Crash(i);
+  for (size_t i = 0; i < 3; ++i) {
+    engine::MemoryKvEngine& engine = cluster.kv_engine(i);
+    meta::v1::ClusterMeta held = *MetaReader(&engine).Cluster();
+    held.set_cluster_version(kOldestClusterVersion.ToString());
+    const auto batch = engine.NewBatch();
+    batch->Put(kMeta, kClusterKey, held.SerializeAsString());
+    ASSERT_TRUE(engine.Write(*batch).ok() && engine.Flush().ok());
+    cluster.Crash(i);
+  }
   for (size_t i = 0; i < 2; ++i) cluster.Start(i);
   ASSERT_TRUE(cluster.WaitForLeader().has_value());
   const auto version = [&cluster] {
     return VersionOf(*cluster.process(0).replica->store().reader().Cluster());
   };
   cluster.world().RunFor(seconds(20));
-  EXPECT_EQ(version(), kRelease0_1);
+  EXPECT_EQ(version(), kOldestClusterVersion);
   cluster.Start(2);
-  ASSERT_TRUE(cluster.world().RunUntil([&] { return version() > kRelease0_1; }, seconds(10)));
+  ASSERT_TRUE(
+      cluster.world().RunUntil([&] { return version() > kOldestClusterVersion; }, seconds(10)));
   for (size_t i = 0; i < 3; ++i) {
     const Members& members = cluster.process(i).replica->members();
     EXPECT_EQ(members.FloorOf(members.self().id), version()) << "member " << i;
