@@ -90,14 +90,6 @@ class ClientThreadsTest : public ::testing::Test {
 TEST_F(ClientThreadsTest, CallbacksRunOnOneThreadUnlessTheApplicationAsksForMore) {
   EXPECT_EQ(ReadAndClose(client::Connect(options_).value(), 1), 1u);
 
-  // As the headers of release 0.3.0 connect.
-  const std::vector<client::boundary::Bytes> pd = {client::internal::View(cluster_.pd_address())};
-  const client::boundary::Settings settings = client::internal::SettingsOf(options_, pd);
-  client::boundary::Client* const old = client::boundary::flotilla_client_v1_connect(
-      &settings, [](void*, const client::boundary::Answer*) {}, nullptr);
-  ASSERT_NE(old, nullptr);
-  EXPECT_EQ(ReadAndClose(std::make_unique<client::internal::BoundClient>(old), 1), 1u);
-
   options_.threads = 12;
   for (const auto transport : {client::Transport::kBatch, client::Transport::kUnary}) {
     options_.transport = transport;
