@@ -59,7 +59,7 @@ int64_t LagMs(const backup::v1::GetJobsResponse& status, const backup::v1::Mirro
 void AppendBytes(std::string& json, const char* name, const std::string& bytes, ByteForm form) {
   const auto is_plain = [](char c) { return c >= ' ' && c <= '~' && c != '"' && c != '\\'; };
   if (form == ByteForm::kHex || !IsUtf8(bytes)) {
-    absl::StrAppend(&json, ",\"", name, R"(_hex":")", ToHex(bytes), "\"");
+    absl::StrAppend(&json, ",\"", name, R"(_hex":")", ToText(bytes, ByteForm::kHex), "\"");
   } else if (std::ranges::all_of(bytes, is_plain)) {
     absl::StrAppend(&json, ",\"", name, R"(":")", bytes, "\"");
   } else {
