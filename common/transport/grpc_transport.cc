@@ -112,7 +112,7 @@ class GrpcTransport::Link final : public StreamDelegate, public std::enable_shar
       ReserveForPacking(std::min(queued, options.max_batch_messages),
                         std::min(queue_.bytes(), options.max_batch_bytes), batch.mutable_packed());
     }
-    const auto add = [this, &batch](const net::Envelope& envelope) {
+    const auto add = [&batch](const net::Envelope& envelope) {
       // The receiver takes the packed ones first, so none may follow one that is not.
       if (batch.envelopes().empty() && TryPack(envelope, batch.mutable_packed())) return;
       AddToBatch(envelope, &batch);
