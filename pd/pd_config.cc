@@ -20,29 +20,38 @@ using std::chrono::milliseconds;
 constexpr int kStatusPort = 2381;
 
 void AddAddresses(config::OptionSet& options, PdConfig& config) {
-  options.Add(&config.name, {"name", "Name of this member, unique among PD's members."});
+  options.Add(&config.name,
+              config::ForUsers({"name", "Name of this member, unique among PD's members."}));
   using config::AddressUse;
-  options.AddAddress(&config.listen,
-                     {"listen", "Address to listen on for clients, stores and the other members."},
-                     {AddressUse::kListen, config::kPdPort});
-  options.AddAddress(&config.advertise,
-                     {"advertise",
-                      "Address that is advertised to clients, stores and the other members. Empty: "
-                      "`listen`; if that is 0.0.0.0 or [::], this member's address in "
-                      "`initial-cluster`, or one of this machine."},
-                     {AddressUse::kAdvertise});
-  options.AddAddress(&config.status_address,
-                     {"status-address",
-                      "Address of the HTTP server: /metrics, /health, /ready, "
-                      "/status, /config, /log-level and /pd/api/v1. Empty: none."},
-                     {AddressUse::kListen, kStatusPort});
+  options.AddAddress(
+      &config.listen,
+      config::ForUsers(
+          {"listen", "Address to listen on for clients, stores and the other members."}),
+      {AddressUse::kListen, config::kPdPort});
+  options.AddAddress(
+      &config.advertise,
+      config::ForUsers(
+          {"advertise",
+           "Address that is advertised to clients, stores and the other members. Empty: "
+           "`listen`; if that is 0.0.0.0 or [::], this member's address in "
+           "`initial-cluster`, or one of this machine."}),
+      {AddressUse::kAdvertise});
+  options.AddAddress(
+      &config.status_address,
+      config::ForUsers({"status-address",
+                        "Address of the HTTP server: /metrics, /health, /ready, "
+                        "/status, /config, /log-level and /pd/api/v1. Empty: none."}),
+      {AddressUse::kListen, kStatusPort});
   options.Add(&config.data_dir,
-              {"data-dir", "Directory of this member's data; created if it does not exist."});
+              config::ForUsers(
+                  {"data-dir", "Directory of this member's data; created if it does not exist."}));
   options.Add(
       &config.initial_cluster,
-      {"initial-cluster",
-       "The initial members of a new cluster, including this one, as name=host:port: 1, 3 or 5. "
-       "Empty: only this member. Once the cluster exists, its own list of members applies."});
+      config::ForUsers(
+          {"initial-cluster",
+           "The initial members of a new cluster, including this one, as name=host:port: 1, 3 or "
+           "5. "
+           "Empty: only this member. Once the cluster exists, its own list of members applies."}));
   options.Add(&config.leader_priority,
               {"leader-priority",
                "PD's leader hands over to a healthy member with a higher priority. Raise it on the "
@@ -51,11 +60,12 @@ void AddAddresses(config::OptionSet& options, PdConfig& config) {
               {0, 100});
   options.AddAddresses(
       &config.join,
-      {"join",
-       "Addresses of members of an existing cluster, host:port, that this member "
-       "joins. Ignored if its data directory already belongs to a cluster. Together with "
-       "initial-cluster, all members can have the same options: one that is not listed "
-       "there joins, and one that has lost its directory replaces its former self."},
+      config::ForUsers(
+          {"join",
+           "Addresses of members of an existing cluster, host:port, that this member "
+           "joins. Ignored if its data directory already belongs to a cluster. Together with "
+           "initial-cluster, all members can have the same options: one that is not listed "
+           "there joins, and one that has lost its directory replaces its former self."}),
       {AddressUse::kConnect, config::kPdPort});
 }
 
@@ -181,7 +191,7 @@ void AddOptions(config::OptionSet& options, PdConfig& config) {
   AddStorage(options, config);
   AddRaft(options, config);
   AddScheduleOptions(options, config.schedule);
-  options.Add(&config.log.level, {"log.level", "Minimum level of log lines."},
+  options.Add(&config.log.level, config::ForUsers({"log.level", "Minimum level of log lines."}),
               {"trace", "debug", "info", "warning", "error"});
   options.Add(&config.log.file, {"log.file", "File to log to. Empty: standard error."});
   options.Add(&config.log.format,

@@ -8,8 +8,8 @@
 namespace flotilla::config {
 namespace {
 
-constexpr std::array<std::string_view, 6> kReserved = {"config",  "check-config", "print-config",
-                                                       "version", "help",         "h"};
+constexpr std::array<std::string_view, 7> kReserved = {
+    "config", "check-config", "print-config", "version", "help", "help-all", "h"};
 
 // Declares the options. `given` keeps the texts, at stable addresses.
 void Declare(CLI::App& app, const std::vector<Option>& options,
@@ -49,8 +49,9 @@ absl::StatusOr<CommandLine> ReadCommandLine(const std::vector<Option>& options, 
   CLI::App app;
   app.set_help_flag();
   CommandLine line;
-  bool help = false, version = false, check = false, print = false;
+  bool help = false, help_all = false, version = false, check = false, print = false;
   app.add_flag("-h,--help", help);
+  app.add_flag("--help-all", help_all);
   app.add_flag("--version", version);
   app.add_flag("--check-config", check);
   app.add_flag("--print-config", print);
@@ -81,6 +82,7 @@ absl::StatusOr<CommandLine> ReadCommandLine(const std::vector<Option>& options, 
   if (check) line.action = Action::kCheckConfig;
   if (version) line.action = Action::kVersion;
   if (help) line.action = Action::kHelp;
+  if (help_all) line.action = Action::kHelpAll;
   return line;
 }
 

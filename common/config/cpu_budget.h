@@ -10,12 +10,13 @@ namespace flotilla::config {
 
 // Declares the option. If it is 0, its check sets it to `usable_cores`.
 inline void AddCpuBudget(OptionSet& options, int& cores, int usable_cores) {
-  options.Add(&cores,
-              {"cpu.budget",
-               "Cores that this process may keep busy; the numbers of its threads follow from it. "
-               "0: those of the machine or its control group.",
-               "cores"},
-              {0, 1024});
+  options.Add(
+      &cores,
+      ForUsers({"cpu.budget",
+                "Cores that this process may keep busy; the numbers of its threads follow from it. "
+                "0: those of the machine or its control group.",
+                "cores"}),
+      {0, 1024});
   options.AddCheck([&cores, usable_cores] {
     if (cores == 0) cores = usable_cores;
     return absl::OkStatus();

@@ -69,24 +69,26 @@ std::string Encryption::SourceInUse() const {
 void AddEncryption(OptionSet& options, Encryption& encryption) {
   options.Add(
       &encryption.key_file,
-      {"encryption.key-file",
-       "Encrypt the data on disk, under the master key in this file; `openssl rand -hex 32` "
-       "makes one. Further lines are earlier keys. A changed file is reloaded."});
-  options.Add(&encryption.key_command,
-              {.name = "encryption.key-command",
-               .description = "Encrypt the data on disk, under the master key that this shell "
-                              "command prints. Further lines are earlier keys.",
-               .is_secret = true});
+      ForUsers(
+          {"encryption.key-file",
+           "Encrypt the data on disk, under the master key in this file; `openssl rand -hex 32` "
+           "makes one. Further lines are earlier keys. A changed file is reloaded."}));
+  options.Add(
+      &encryption.key_command,
+      ForUsers({.name = "encryption.key-command",
+                .description = "Encrypt the data on disk, under the master key that this shell "
+                               "command prints. Further lines are earlier keys.",
+                .is_secret = true}));
   options.Add(&encryption.vault_key,
-              {"encryption.vault-key",
-               "Encrypt the data on disk, under this key of Vault's transit engine: "
-               "https://HOST:8200/v1/transit/keys/NAME."});
-  options.Add(
-      &encryption.vault_token_file,
-      {"encryption.vault-token-file", "File with the token for Vault; read for each request."});
-  options.Add(
-      &encryption.vault_ca,
-      {"encryption.vault-ca", "PEM file of Vault's certificate authority; default: the system's."});
+              ForUsers({"encryption.vault-key",
+                        "Encrypt the data on disk, under this key of Vault's transit engine: "
+                        "https://HOST:8200/v1/transit/keys/NAME."}));
+  options.Add(&encryption.vault_token_file,
+              ForUsers({"encryption.vault-token-file",
+                        "File with the token for Vault; read for each request."}));
+  options.Add(&encryption.vault_ca,
+              ForUsers({"encryption.vault-ca",
+                        "PEM file of Vault's certificate authority; default: the system's."}));
   options.Add(&encryption.use,
               {"encryption.use",
                "The source of the master key, if several are given; the others only open what they "

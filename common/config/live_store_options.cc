@@ -1,8 +1,6 @@
 #include "common/config/live_store_options.h"
 
 #include <algorithm>
-#include <iterator>
-#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "common/base/units.h"
@@ -47,9 +45,6 @@ void AddLoadSplit(OptionSet& options, LiveStoreOptions& live) {
     status.Update(check("split.hot-cpu", live.hot_cpu_percent, kMinHotCpuPercent));
     return status;
   });
-}
-
-void AddBusySplit(OptionSet& options, LiveStoreOptions& live) {
   options.Add(&live.busy_cpu_percent,
               {"split.busy-cpu",
                "Share of a CPU core that a store's busiest thread must need before hot regions are "
@@ -148,7 +143,7 @@ void AddReplication(OptionSet& options, LiveStoreOptions& live) {
 }
 
 void AddLogAndBackground(OptionSet& options, LiveStoreOptions& live) {
-  options.Add(&live.log_level, {"log.level", "Minimum level of log lines."},
+  options.Add(&live.log_level, ForUsers({"log.level", "Minimum level of log lines."}),
               {"trace", "debug", "info", "warning", "error"});
   options.AddSize(&live.snapshot_bytes_per_second,
                   {"snapshot.bytes-per-second",
@@ -167,34 +162,18 @@ void AddLogAndBackground(OptionSet& options, LiveStoreOptions& live) {
                   {64 * kKiB, 64 * kGiB});
 }
 
-// In the order of their releases, which is also that of the help text.
-constexpr std::pair<decltype(&AddLiveStoreOptions), Feature> kDeclarations[] = {
-    {&AddLogAndBackground, features::kStoreOptions},
-    {&AddLoadSplit, features::kStoreOptions},
-    {&AddBusySplit, features::kBusySplits},
-    {&AddSizesAndScrub, features::kMoreStoreOptions},
-    {&AddRequests, features::kMoreStoreOptions},
-    {&AddReplication, features::kMoreStoreOptions}};
-
 }  // namespace
 
 void AddLiveStoreOptions(OptionSet& options, LiveStoreOptions& live) {
-  for (const auto& [add, feature] : kDeclarations) add(options, live);
-}
-
-Release FirstReleaseWithStoreOption(std::string_view name) {
-  LiveStoreOptions live;
-  OptionSet options("flotilla-store", "");
-  for (const auto& [add, feature] : kDeclarations) {
-    add(options, live);
-    if (std::ranges::count(options.options(), name, &Option::name) > 0) return feature.release;
-  }
-  return std::rbegin(kDeclarations)->second.release;
+  AddLogAndBackground(options, live);
+  AddLoadSplit(options, live);
+  AddSizesAndScrub(options, live);
+  AddRequests(options, live);
+  AddReplication(options, live);
 }
 
 absl::Status SetText(const OptionSet& options, const std::string& name, const std::string& text) {
-  const auto it = std::find_if(options.options().begin(), options.options().end(),
-                               [&name](const Option& one) { return one.name == name; });
+  const auto it = std::ranges::find(options.options(), name, &Option::name);
   if (it == options.options().end()) {
     return absl::NotFoundError(absl::StrCat("there is no option ", name));
   }

@@ -1,8 +1,8 @@
 // Store options that can be changed at run time. PD persists the values that operators set and
 // distributes them to all stores; for unset options a store uses its own configuration.
 //
-// A new option needs a member here, a declaration in the function of its release, and a
-// store::LiveOptions::Bind for the component that uses it.
+// A new option needs a member here, a declaration, and a store::LiveOptions::Bind for the component
+// that uses it.
 #ifndef FLOTILLA_COMMON_CONFIG_LIVE_STORE_OPTIONS_H_
 #define FLOTILLA_COMMON_CONFIG_LIVE_STORE_OPTIONS_H_
 
@@ -13,7 +13,6 @@
 #include <string_view>
 
 #include "absl/status/status.h"
-#include "common/base/release.h"
 #include "common/config/option_set.h"
 
 namespace flotilla::config {
@@ -54,9 +53,6 @@ struct LiveStoreOptions {
 
 // Declares the options, which write to `live`; it must outlive the set.
 void AddLiveStoreOptions(OptionSet& options, LiveStoreOptions& live);
-
-// The first release whose PD knows the option. An unknown one counts as one of the latest.
-Release FirstReleaseWithStoreOption(std::string_view name);
 
 // Sets an option to the value that `text` is in a configuration file. NotFound: there is none of
 // that name. InvalidArgument, with name and limit: it takes no such value.

@@ -119,7 +119,23 @@ constexpr std::string_view kCommonFlags =
     "  --version\n"
     "      Prints the version and exits.\n"
     "  -h, --help\n"
-    "      Prints this text and exits.\n";
+    "      Prints the options for users and exits.\n"
+    "  --help-all\n"
+    "      Also prints the tunables, whose defaults suit most clusters.\n";
+
+// Empty if no option has this visibility.
+std::string HelpSection(std::string_view title, const std::vector<Option>& options,
+                        Visibility visibility) {
+  std::string out;
+  for (const auto& [table, members] : ByTable(options)) {
+    for (const Option* option : members) {
+      if (option->visibility != visibility) continue;
+      out += fmt::format("  --{} {}  ({})\n", option->name, KindName(option->kind), Facts(*option));
+      out += Wrap(option->description, "      ");
+    }
+  }
+  return out.empty() ? "" : fmt::format("\n{}\n{}", title, out);
+}
 
 }  // namespace
 
@@ -148,17 +164,11 @@ std::string Option::LimitsText() const {
 }
 
 std::string RenderHelp(std::string_view program, std::string_view description,
-                       const std::vector<Option>& options) {
+                       const std::vector<Option>& options, Visibility up_to) {
   std::string out = fmt::format("{}\n\nusage: {} [--config FILE.toml] [--OPTION VALUE ...]\n",
                                 description, program);
-  for (const auto& [table, members] : ByTable(options)) {
-    if (members.empty()) continue;
-    out += table.empty() ? "\noptions\n" : fmt::format("\n[{}]\n", table);
-    for (const Option* option : members) {
-      out += fmt::format("  --{} {}  ({})\n", option->name, KindName(option->kind), Facts(*option));
-      out += Wrap(option->description, "      ");
-    }
-  }
+  out += HelpSection("options", options, Visibility::kUser);
+  if (up_to == Visibility::kTunable) out += HelpSection("tunables", options, Visibility::kTunable);
   return out + "\nof every program\n" + std::string(kCommonFlags);
 }
 

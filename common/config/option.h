@@ -13,6 +13,9 @@
 
 namespace flotilla::config {
 
+// --help lists only the options for users; --help-all also the tunables. Both are set alike.
+enum class Visibility { kUser, kTunable };
+
 struct Option {
   // "raft.election-timeout": the key election-timeout of the table [raft], and the flag
   // --raft.election-timeout.
@@ -26,6 +29,7 @@ struct Option {
   // An empty text or list is refused.
   bool required = false;
   bool is_secret = false;
+  Visibility visibility = Visibility::kTunable;
   // The value at declaration.
   Value default_value;
   // Inclusive limits of numbers, durations and sizes.
@@ -43,9 +47,10 @@ struct Option {
   std::string LimitsText() const;
 };
 
-// The written forms of a set of options: help text, TOML and JSON.
+// The written forms of a set of options: help text, TOML and JSON. The help lists the options for
+// users, and with kTunable the others after them.
 std::string RenderHelp(std::string_view program, std::string_view description,
-                       const std::vector<Option>& options);
+                       const std::vector<Option>& options, Visibility up_to);
 std::string RenderToml(const std::vector<Option>& options);
 std::string RenderJson(const std::vector<Option>& options);
 

@@ -63,6 +63,7 @@ void OptionSet::AddOption(Option option, Doc doc) {
   option.unit = std::move(doc.unit);
   option.required = doc.required;
   option.is_secret = doc.is_secret;
+  option.visibility = doc.visibility;
   option.default_value = option.get();
   CHECK_OK(option.CheckValue(option.default_value)) << "default of " << option.name;
   options_.push_back(std::move(option));
@@ -214,7 +215,7 @@ absl::Status OptionSet::ParseToml(std::string_view text, std::string_view file_n
     const Option* option = Find(entry.key);
     if (option == nullptr) {
       return absl::InvalidArgumentError(
-          fmt::format("{}: unknown key; {} --help lists all", where, program_));
+          fmt::format("{}: unknown key; {} --help-all lists all", where, program_));
     }
     absl::StatusOr<Value> value = entry.As(option->kind);
     if (!value.ok()) return At(where, value.status());
@@ -248,7 +249,10 @@ absl::Status OptionSet::Check() const {
 
 absl::StatusOr<Action> OptionSet::Parse(int argc, const char* const* argv) {
   ASSIGN_OR_RETURN(const CommandLine line, ReadCommandLine(options_, argc, argv));
-  if (line.action == Action::kHelp || line.action == Action::kVersion) return line.action;
+  if (line.action == Action::kHelp || line.action == Action::kHelpAll ||
+      line.action == Action::kVersion) {
+    return line.action;
+  }
   overridden_ = line.warnings;
   if (!line.config_file.empty()) {
     ASSIGN_OR_RETURN(const std::string text, ReadTextFile(line.config_file));
@@ -290,7 +294,10 @@ std::optional<int> OptionSet::HandleCommandLine(int argc, const char* const* arg
     case Action::kRun:
       return std::nullopt;
     case Action::kHelp:
-      out << HelpText();
+      out << RenderHelp(program_, description_, options_, Visibility::kUser);
+      return 0;
+    case Action::kHelpAll:
+      out << RenderHelp(program_, description_, options_, Visibility::kTunable);
       return 0;
     case Action::kVersion:
       out << program_ << " " << FLOTILLA_VERSION << "\n";
@@ -307,8 +314,6 @@ std::optional<int> OptionSet::HandleCommandLine(int argc, const char* const* arg
   }
   return std::nullopt;
 }
-
-std::string OptionSet::HelpText() const { return RenderHelp(program_, description_, options_); }
 
 std::string OptionSet::ToToml() const { return RenderToml(options_); }
 

@@ -12,8 +12,8 @@
 //
 // A dotted name is a key in a table: "raft.tick" is `tick` in `[raft]` of the file, and
 // --raft.tick. The default is what the variable holds when it is added. Flags win over the file.
-// Besides the declared flags there are --config, --check-config, --print-config, --version and
-// --help.
+// Besides the declared flags there are --config, --check-config, --print-config, --version, --help
+// and --help-all. An option is a tunable, which only --help-all lists, unless its Doc is ForUsers.
 //
 // Errors name the file and line or the flag, the key, and the limit that was broken.
 //
@@ -51,7 +51,14 @@ struct Doc {
   bool required = false;
   // The page /config does not show its value.
   bool is_secret = false;
+  Visibility visibility = Visibility::kTunable;
 };
+
+// For an option that the shipped deployments or the guides need. A test bounds their number.
+inline Doc ForUsers(Doc doc) {
+  doc.visibility = Visibility::kUser;
+  return doc;
+}
 
 // Inclusive limits.
 template <typename T>
@@ -72,7 +79,7 @@ constexpr Range<T> AllOf() {
 }
 
 // What the command line asks for.
-enum class Action { kRun, kHelp, kVersion, kCheckConfig, kPrintConfig };
+enum class Action { kRun, kHelp, kHelpAll, kVersion, kCheckConfig, kPrintConfig };
 
 class OptionSet {
  public:
@@ -108,13 +115,13 @@ class OptionSet {
   // start, such as a value that follows from others; empty: nothing.
   void AddNote(std::function<std::string()> note);
   std::vector<std::string> Notes() const;
-  // Like a note, but about a value that has no effect. It is not refused, so that the
-  // configurations of earlier releases still start.
+  // Like a note, but about a value that has no effect. It is not refused, so that
+  // a configuration that has worked still starts.
   void AddWarning(std::function<std::string()> warning);
   std::vector<std::string> Warnings() const;
 
   // Sets the variables from the file that --config names, then from the flags, and checks them.
-  // With kHelp and kVersion nothing was checked. `argv[0]` is skipped.
+  // With the helps and kVersion nothing was checked. `argv[0]` is skipped.
   absl::StatusOr<Action> Parse(int argc, const char* const* argv);
 
   // Parse once more, of a running program: the names of the options that have another value than
@@ -132,8 +139,6 @@ class OptionSet {
   // Required values and AddCheck's checks.
   absl::Status Check() const;
 
-  // Every option with kind, unit, default and limits.
-  std::string HelpText() const;
   // The effective values, each with its description as a comment; reads back as a --config file.
   std::string ToToml() const;
   // The effective values as nested JSON objects, for the HTTP /config endpoint.

@@ -86,18 +86,22 @@ bool IsLoopback(std::string_view address) {
 }
 
 void AddSecurity(OptionSet& options, Security& security, std::vector<ListenOption> addresses) {
-  options.Add(&security.ca, {"security.ca",
-                             "PEM file of the trusted certificate authorities. With it, "
-                             "security.cert and security.key all connections are encrypted and "
-                             "both ends are authenticated. Changed files are reloaded."});
-  options.Add(&security.cert, {"security.cert",
-                               "PEM file of this server's certificate, used towards clients and "
-                               "other servers, and of its intermediate certificates."});
-  options.Add(&security.key, {"security.key",
-                              "PEM file of the private key of security.cert, without a password."});
-  options.Add(&security.insecure, {"insecure",
-                                   "Allow plaintext on addresses that other machines can reach: "
-                                   "any client can then read and write everything."});
+  options.Add(&security.ca,
+              ForUsers({"security.ca",
+                        "PEM file of the trusted certificate authorities. With it, "
+                        "security.cert and security.key all connections are encrypted and "
+                        "both ends are authenticated. Changed files are reloaded."}));
+  options.Add(&security.cert,
+              ForUsers({"security.cert",
+                        "PEM file of this server's certificate, used towards clients and "
+                        "other servers, and of its intermediate certificates."}));
+  options.Add(&security.key,
+              ForUsers({"security.key",
+                        "PEM file of the private key of security.cert, without a password."}));
+  options.Add(&security.insecure,
+              ForUsers({"insecure",
+                        "Allow plaintext on addresses that other machines can reach: "
+                        "any client can then read and write everything."}));
   AddNames(options, security, security.client_names, "client", "that may read and write keys");
   AddNames(options, security, security.store_names, "store", "of stores");
   AddNames(options, security, security.pd_names, "pd", "of members of PD");

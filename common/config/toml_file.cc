@@ -149,7 +149,9 @@ absl::StatusOr<Value> TomlEntry::As(Kind kind) const {
       return WrongType(*this, kStrings);
     case Kind::kDuration:
       if (type == kString) return ParseValue(kind, std::get<std::string>(value));
-      return WrongType(*this, "a duration as a string, such as \"100ms\"");
+      if (type == kInteger) return ParseValue(kind, FormatValue(Kind::kInteger, value));
+      if (type == kReal) return ParseValue(kind, FormatValue(Kind::kReal, value));
+      return WrongType(*this, "a duration as a string, such as \"100ms\", or a number of seconds");
     case Kind::kSize:
       if (type == kInteger) return value;
       if (type == kString) return ParseValue(kind, std::get<std::string>(value));

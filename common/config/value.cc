@@ -18,6 +18,8 @@ namespace {
 
 using Nanos = std::chrono::nanoseconds;
 
+constexpr std::string_view kNumberCharacters = "0123456789.";
+
 struct Unit {
   std::string_view name;
   int64_t scale;
@@ -30,6 +32,13 @@ constexpr std::array<Unit, 7> kDurationUnits = {{{"d", 86'400'000'000'000},
                                                  {"ms", 1'000'000},
                                                  {"us", 1'000},
                                                  {"ns", 1}}};
+// Each may also end in an s.
+constexpr std::array<Unit, 6> kDurationWords = {{{"day", 86'400'000'000'000},
+                                                 {"hour", 3'600'000'000'000},
+                                                 {"minute", 60'000'000'000},
+                                                 {"min", 60'000'000'000},
+                                                 {"second", 1'000'000'000},
+                                                 {"sec", 1'000'000'000}}};
 constexpr std::array<Unit, 14> kSizeUnits = {{{"TiB", 1LL << 40},
                                               {"GiB", 1LL << 30},
                                               {"MiB", 1LL << 20},
@@ -47,17 +56,6 @@ constexpr std::array<Unit, 14> kSizeUnits = {{{"TiB", 1LL << 40},
 
 absl::Status Malformed(std::string_view text, std::string_view what) {
   return absl::InvalidArgumentError(fmt::format("\"{}\" is not {}", text, what));
-}
-
-// Takes digits with at most one point, then letters, off the front of `rest`.
-bool TakeNumberAndUnit(std::string_view& rest, std::string_view& number, std::string_view& unit) {
-  const size_t digits = std::min(rest.find_first_not_of("0123456789."), rest.size());
-  number = rest.substr(0, digits);
-  rest.remove_prefix(digits);
-  const size_t letters = std::min(rest.find_first_of("0123456789."), rest.size());
-  unit = rest.substr(0, letters);
-  rest.remove_prefix(letters);
-  return !number.empty();
 }
 
 // `number` times `scale`, when it is a whole number of 63 bits. Whole numbers are exact.
@@ -86,6 +84,33 @@ const Unit* FindUnit(const std::array<Unit, N>& units, std::string_view name) {
 }
 
 std::string_view WithoutSpaces(std::string_view text) { return Trimmed(text, " "); }
+
+// A long double holds every int64_t exactly.
+absl::StatusOr<long double> ParseNanos(std::string_view text) {
+  const auto malformed = [text] {
+    return Malformed(text, "a duration such as 100ms, 10s or 1h30m");
+  };
+  long double nanos = 0;
+  std::string_view rest = text;
+  do {
+    const bool is_first = rest.size() == text.size();
+    rest = WithoutSpaces(rest);
+    long double number = 0;
+    const auto [end, error] = std::from_chars(rest.data(), rest.data() + rest.size(), number);
+    if (error != std::errc() || !std::isfinite(number) || number < 0) return malformed();
+    rest.remove_prefix(static_cast<size_t>(end - rest.data()));
+    std::string_view name = rest.substr(0, rest.find_first_of(kNumberCharacters));
+    rest.remove_prefix(name.size());
+    name = WithoutSpaces(name);
+    if (is_first && name.empty() && rest.empty()) name = "s";
+    const Unit* unit = FindUnit(kDurationUnits, name);
+    if (name.ends_with('s')) name.remove_suffix(1);
+    if (unit == nullptr) unit = FindUnit(kDurationWords, name);
+    if (unit == nullptr) return malformed();
+    nanos += std::round(number * static_cast<long double>(unit->scale));
+  } while (!rest.empty());
+  return nanos;
+}
 
 bool IsQuoted(std::string_view text) {
   return text.size() >= 2 && (text.front() == '"' || text.front() == '\'') &&
@@ -145,21 +170,16 @@ std::string_view KindName(Kind kind) {
 }
 
 absl::StatusOr<Nanos> ParseDuration(std::string_view text) {
-  constexpr std::string_view kWhat = "a duration such as 100ms, 10s or 1h30m";
-  if (text == "0") return Nanos(0);
-  if (text.empty()) return Malformed(text, kWhat);
-  int64_t total = 0;
-  for (std::string_view rest = text; !rest.empty();) {
-    std::string_view number, name;
-    int64_t part = 0;
-    if (!TakeNumberAndUnit(rest, number, name)) return Malformed(text, kWhat);
-    const Unit* unit = FindUnit(kDurationUnits, name);
-    if (unit == nullptr || !Scale(number, unit->scale, part) ||
-        __builtin_add_overflow(total, part, &total)) {
-      return Malformed(text, kWhat);
-    }
+  ASSIGN_OR_RETURN(const long double nanos, ParseNanos(text));
+  if (nanos > static_cast<long double>(Nanos::max().count())) {
+    return Malformed(text, "a duration of at most 292 years");
   }
-  return Nanos(total);
+  return Nanos(static_cast<int64_t>(nanos));
+}
+
+absl::StatusOr<double> ParseSeconds(std::string_view text) {
+  ASSIGN_OR_RETURN(const long double nanos, ParseNanos(text));
+  return static_cast<double>(nanos / 1e9L);
 }
 
 std::string FormatDuration(Nanos duration) {
@@ -176,10 +196,9 @@ std::string FormatDuration(Nanos duration) {
 
 absl::StatusOr<int64_t> ParseSize(std::string_view text) {
   constexpr std::string_view kWhat = "a size such as 512, 64KiB or 1.5GiB";
-  std::string_view rest = text, number, name;
+  const std::string_view number = text.substr(0, text.find_first_not_of(kNumberCharacters));
+  const Unit* unit = FindUnit(kSizeUnits, text.substr(number.size()));
   int64_t bytes = 0;
-  if (!TakeNumberAndUnit(rest, number, name) || !rest.empty()) return Malformed(text, kWhat);
-  const Unit* unit = FindUnit(kSizeUnits, name);
   if (unit == nullptr || !Scale(number, unit->scale, bytes)) return Malformed(text, kWhat);
   return bytes;
 }

@@ -21,9 +21,11 @@ using Value = std::variant<bool, int64_t, double, std::string, std::vector<std::
 // The word that stands for a value of this kind in help texts and errors: DURATION, SIZE, ...
 std::string_view KindName(Kind kind);
 
-// "1h30m", "100ms", "1.5s"; units ns, us, ms, s, m, h, d. A number without unit is refused, but for
-// "0". Never negative. InvalidArgument says what is wrong with `text`.
+// "1h30m", "100ms", "1.5s", "10 minutes"; units ns, us, ms, s, m, h, d, and the words for the last
+// four. A number alone is seconds. Never negative. InvalidArgument says what is wrong with `text`.
 absl::StatusOr<std::chrono::nanoseconds> ParseDuration(std::string_view text);
+// Reads the same spellings, also beyond the 292 years that nanoseconds hold, as a TTL may be.
+absl::StatusOr<double> ParseSeconds(std::string_view text);
 // The shortest exact form that ParseDuration reads back: 90s is "1m30s".
 std::string FormatDuration(std::chrono::nanoseconds duration);
 

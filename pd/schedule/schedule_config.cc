@@ -15,14 +15,17 @@ namespace flotilla::pd {
 namespace {
 
 void AddPlacementOptions(config::OptionSet& options, ScheduleConfig& config) {
-  options.Add(&config.replica.max_replicas,
-              {"schedule.max-replicas", "Number of replicas per region, each on a different store.",
-               "replicas"},
-              {1, 9});
-  options.Add(&config.replica.location_labels,
-              {"schedule.location-labels",
-               "Store labels that describe locations, from the widest to the narrowest, such as "
-               "zone, rack, host. Replicas are spread over them."});
+  options.Add(
+      &config.replica.max_replicas,
+      config::ForUsers({"schedule.max-replicas",
+                        "Number of replicas per region, each on a different store.", "replicas"}),
+      {1, 9});
+  options.Add(
+      &config.replica.location_labels,
+      config::ForUsers(
+          {"schedule.location-labels",
+           "Store labels that describe locations, from the widest to the narrowest, such as "
+           "zone, rack, host. Replicas are spread over them."}));
   options.Add(
       &config.replica.partners,
       {"schedule.store-partners",
@@ -64,11 +67,13 @@ void AddGcOptions(config::OptionSet& options, GcConfig& gc) {
               {"gc.automatic",
                "Advance the safe points of transactional data automatically. false: only `flotilla "
                "gc run` or an external driver such as TiDB does."});
-  options.Add(&gc.retention,
-              {"gc.retention",
-               "Time for which old versions of transactional keys stay readable, and the maximum "
-               "age of a transaction that has no GC barrier and has stopped reading."},
-              {GcConfig::kMinRetention, GcConfig::kMaxRetention});
+  options.Add(
+      &gc.retention,
+      config::ForUsers(
+          {"gc.retention",
+           "Time for which old versions of transactional keys stay readable, and the maximum "
+           "age of a transaction that has no GC barrier and has stopped reading."}),
+      {GcConfig::kMinRetention, GcConfig::kMaxRetention});
   options.Add(&gc.reader_limit,
               {"gc.reader-limit",
                "Time beyond gc.retention for which a snapshot is kept while a client reads it at "

@@ -22,21 +22,27 @@ constexpr int kStatusPort = 20180;
 void AddAddresses(config::OptionSet& options, StoreConfig& config) {
   using config::AddressUse;
   options.AddAddresses(
-      &config.pd, {"pd", "Addresses of PD members, host:port. One reachable member is enough."},
+      &config.pd,
+      config::ForUsers(
+          {"pd", "Addresses of PD members, host:port. One reachable member is enough."}),
       {AddressUse::kConnect, config::kPdPort});
-  options.AddAddress(&config.listen,
-                     {"listen", "Address to listen on for clients and other stores."},
-                     {AddressUse::kListen, config::kStorePort});
-  options.AddAddress(&config.advertise,
-                     {"advertise",
-                      "Address that PD returns to clients and other stores. Empty: `listen`, or an "
-                      "address of this machine if that is 0.0.0.0 or [::]."},
-                     {AddressUse::kAdvertise});
-  options.AddAddress(&config.status_address,
-                     {"status-address",
-                      "Address of the HTTP server: /metrics, /health, /ready, /status, /config, "
-                      "/debug/regions, /log-level. Empty: none."},
-                     {AddressUse::kListen, kStatusPort});
+  options.AddAddress(
+      &config.listen,
+      config::ForUsers({"listen", "Address to listen on for clients and other stores."}),
+      {AddressUse::kListen, config::kStorePort});
+  options.AddAddress(
+      &config.advertise,
+      config::ForUsers(
+          {"advertise",
+           "Address that PD returns to clients and other stores. Empty: `listen`, or an "
+           "address of this machine if that is 0.0.0.0 or [::]."}),
+      {AddressUse::kAdvertise});
+  options.AddAddress(
+      &config.status_address,
+      config::ForUsers({"status-address",
+                        "Address of the HTTP server: /metrics, /health, /ready, /status, /config, "
+                        "/debug/regions, /log-level. Empty: none."}),
+      {AddressUse::kListen, kStatusPort});
   options.AddCheck([&config]() -> absl::Status {
     if (config.listen.empty()) return absl::InvalidArgumentError("listen must not be empty");
     ASSIGN_OR_RETURN(
@@ -50,14 +56,16 @@ void AddAddresses(config::OptionSet& options, StoreConfig& config) {
     return config::DescribeAdvertised(config.listen, config.advertise, config.advertised.address);
   });
   options.Add(&config.data_dir,
-              {"data-dir", "Directory of this store's data; created if it does not exist."});
+              config::ForUsers(
+                  {"data-dir", "Directory of this store's data; created if it does not exist."}));
   options.Add(
       &config.store_id,
       {"store-id",
        "Expected store id of the data directory. A new store takes this id, which PD must have "
        "allocated before, as `flotilla up` does. 0: PD allocates an id for a new store."});
-  options.Add(&config.labels,
-              {"labels", "Location of the store for placement rules, as key=value."});
+  options.Add(
+      &config.labels,
+      config::ForUsers({"labels", "Location of the store for placement rules, as key=value."}));
   options.Add(&config.raft.compression,
               {"raft.compression",
                "Compress Raft messages between stores whose labels have different zones."});
@@ -79,9 +87,10 @@ void AddShare(config::OptionSet& options, uint64_t* bytes, const std::string& na
 // REQUIRES: all options that take shares of it are there.
 void AddMemory(config::OptionSet& options, StoreConfig& config) {
   options.AddSize(&config.memory.budget_bytes,
-                  {"memory.budget",
-                   "Memory limit of this process, shared by caches, memtables and queues. 0: a "
-                   "quarter of the memory of the machine or its control group."},
+                  config::ForUsers(
+                      {"memory.budget",
+                       "Memory limit of this process, shared by caches, memtables and queues. 0: a "
+                       "quarter of the memory of the machine or its control group."}),
                   {0, 64 * 1024 * kGiB});
   options.Add(
       &config.storage.max_open_tables,
@@ -118,16 +127,19 @@ void AddThreads(config::OptionSet& options, StoreConfig& config) {
 
 void AddStorage(config::OptionSet& options, StoreConfig& config) {
   options.Add(&config.storage.api_version,
-              {"api-version",
-               "Key format: 2 supports keyspaces, 1 is for clients that support only plain raw "
-               "keys. It must be the same on all stores and cannot be changed later."},
+              config::ForUsers(
+                  {"api-version",
+                   "Key format: 2 supports keyspaces, 1 is for clients that support only plain raw "
+                   "keys. It must be the same on all stores and cannot be changed later."}),
               {1, 2});
   options.AddAlias("api-version", {"storage.api-version",
                                    "Alias of api-version, read by the tests of TiKV's clients."});
-  options.Add(&config.storage.transactional,
-              {"transactional",
-               "With api-version 1: the cluster holds transactional keys instead of raw keys. It "
-               "must be the same on all stores and cannot be changed later."});
+  options.Add(
+      &config.storage.transactional,
+      config::ForUsers(
+          {"transactional",
+           "With api-version 1: the cluster holds transactional keys instead of raw keys. It "
+           "must be the same on all stores and cannot be changed later."}));
   options.AddCheck([&config] {
     if (!config.storage.transactional || config.storage.api_version == 1) return absl::OkStatus();
     return absl::InvalidArgumentError(
@@ -143,8 +155,8 @@ void AddStorage(config::OptionSet& options, StoreConfig& config) {
            64 * kKiB, 4 * kGiB);
   options.AddWarning([&config] { return DescribeUnusedMemtable(config); });
   AddShare(options, &config.storage.log_memtable_bytes, "storage.log-memtable",
-           "Memtable size of the Raft log while it is in RocksDB (cluster version 0.1.0). Later "
-           "the size of its segments, if below 8 MiB.",
+           "Size of the Raft log's segment files, up to 8 MiB. A segment has at least 1/128 of "
+           "raft.max-total-log.",
            64 * kKiB, 4 * kGiB);
   options.AddSize(&config.storage.min_blob_bytes,
                   {"storage.min-blob",

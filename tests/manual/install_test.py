@@ -59,7 +59,7 @@ class InstallTest(unittest.TestCase):
 
     def test_the_page_of_a_server_has_its_options_and_the_commands_of_its_name(self):
         for server in SERVERS:
-            self.assert_has_all_words(server, run(BUILD / "bin" / server, "--help").split("\n", 1)[1])
+            self.assert_has_all_words(server, run(BUILD / "bin" / server, "--help-all").split("\n", 1)[1])
         self.assertRegex(self.man("flotilla-store"), r"(?s)\AFLOTILLA-STORE\(8\).*\n +flotilla store declare-lost\n")
 
     def test_a_page_has_terms_examples_escapes_and_exit_codes(self):

@@ -20,6 +20,11 @@ class PagesTest(unittest.TestCase):
         written, current = (set(names.findall(text)) for text in ((FOLDER / "commands.md").read_text(), pages["commands.md"]))
         self.assertEqual(written, current, ADVICE)
 
+    def test_few_options_are_for_users(self):
+        names = {name for server in references.SERVERS for name, _, _ in references.options_of(server, "options")}
+        self.assertLessEqual(len(names), 26, "a new option is a tunable, unless a user must change it")
+        self.assertLessEqual({"memory.budget", "cpu.budget", "encryption.key-file", "encryption.key-command", "encryption.vault-key"}, names)
+
     def test_the_reference_has_every_metric(self):
         listed = set(re.findall(r"`(flotilla_\w+)`", (FOLDER / "metrics.md").read_text()))
         self.assertEqual(references.metrics_in_sources() - listed, set(), ADVICE)

@@ -17,13 +17,15 @@ import harness  # noqa: E402
 
 FOLDER = harness.ROOT / "docs/reference"
 ORIGIN = "<!-- Written by tests/manual/references.py. -->\n"
+SERVERS = ("flotilla-store", "flotilla-pd")
 HELP_OPTIONS = re.compile(r"^  (-h,--help|--help-all) .*\n", re.MULTILINE)
 
 
 def help_of(program: str, *words: str) -> str:
     # The help of `flotilla` alone is only an overview.
     is_root = program == "flotilla" and not words
-    command = [str(harness.PROGRAMS / program), *(["help", "options"] if is_root else [*words, "--help"])]
+    flag = "--help" if program == "flotilla" else "--help-all"
+    command = [str(harness.PROGRAMS / program), *(["help", "options"] if is_root else [*words, flag])]
     return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True, env={}).stdout
 
 
@@ -45,12 +47,17 @@ def commands(words: tuple[str, ...] = (), shared: frozenset[str] = frozenset()) 
                 yield from commands((*words, word), shared or frozenset(blocks))
 
 
-def options(program: str) -> Iterator[str]:
-    yield f"## {program}\n\n| option | default; limits | meaning |\n|---|---|---|"
-    entries = re.findall(r"^  --(\S+) \S+  \(default (.*)\)((?:\n   .*)*)", help_of(program), re.MULTILINE)
-    for name, limits, meaning in entries:
-        yield f"| `{name}` | {cell(limits)} | {cell(meaning)} |"
-    yield ""
+def options_of(program: str, section: str) -> list[tuple[str, str, str]]:
+    """Name, limits and meaning of each option in the section "options" or "tunables" of a server's help."""
+    block, = (block for block in help_of(program).split("\n\n") if block.startswith(section + "\n"))
+    return re.findall(r"^  --(\S+) \S+  \(default (.*)\)((?:\n   .*)*)", block, re.MULTILINE)
+
+
+def tables_of_options(section: str) -> str:
+    head = "| option | default; limits | meaning |\n|---|---|---|\n"
+    return "\n".join(f"### {section.capitalize()} of {program}\n\n{head}" +
+                     "".join(f"| `{name}` | {cell(limits)} | {cell(meaning)} |\n" for name, limits, meaning in options_of(program, section))
+                     for program in SERVERS)
 
 
 def served_metrics() -> dict[str, list[str]]:
@@ -80,8 +87,10 @@ def pages_of_help() -> dict[str, str]:
         "commands.md": ORIGIN + "# Commands\n\nThis is the help of `flotilla`. "
                                 "[The guide](../using/cli.md) has what all commands share.\n\n" + "\n".join(commands()),
         "options.md": ORIGIN + "# Options of the servers\n\nEach is a flag, or a key in the file of `--config`; see "
-                               "[Operations](../operating/operations.md#configuration).\n\n" +
-        "\n".join([*options("flotilla-store"), *options("flotilla-pd")])}
+                               "[Operations](../operating/operations.md#configuration).\n\n"
+                               f"## Options for users\n\n`--help` lists these.\n\n{tables_of_options('options')}\n"
+                               "## Tunables\n\nTheir defaults suit most clusters. `--help-all` lists them too.\n\n" +
+        tables_of_options("tunables")}
 
 
 def metrics_in_sources() -> set[str]:

@@ -37,7 +37,7 @@ struct SampleConfig {
 class OptionSetTest : public testing::Test {
  protected:
   OptionSetTest() {
-    options_.Add(&config_.listen, {"listen", "Address that clients connect to."});
+    options_.Add(&config_.listen, ForUsers({"listen", "Address that clients connect to."}));
     options_.Add(&config_.log_level, {"log.level", "Least level of a line in the log."},
                  {"debug", "info", "error"});
     options_.Add(&config_.pd, {"pd", "Addresses of PD members."});
@@ -165,8 +165,7 @@ TEST_F(OptionSetTest, AnUnknownKeyIsNamedWithItsLine) {
 TEST_F(OptionSetTest, AWrongTypeNamesBothTypes) {
   EXPECT_THAT(TomlError("[raft]\nworkers = \"3\"\n"),
               HasSubstr("sample.toml:2: raft.workers: is a string, but must be an integer"));
-  EXPECT_THAT(TomlError("[raft]\ntick = 100\n"),
-              HasSubstr("raft.tick: is an integer, but must be a duration"));
+  EXPECT_THAT(TomlError("[raft]\ntick = true\n"), HasSubstr("but must be a duration"));
   EXPECT_THAT(TomlError("pd = [1, 2]\n"), HasSubstr("must be a list of strings"));
   EXPECT_THAT(TomlError("listen = 1979-05-27\n"), HasSubstr("is a date or time"));
   EXPECT_THAT(TomlError("[listen]\nhost = \"a\"\n"), HasSubstr("listen.host: unknown key"));
@@ -270,13 +269,13 @@ TEST_F(OptionSetTest, ARequiredOptionMustBeGiven) {
   EXPECT_EQ(ParseError({"--data=/x"}), "no error");
 }
 
-TEST_F(OptionSetTest, HelpNamesEveryOptionWithDefaultUnitAndLimits) {
-  const std::string help = options_.HelpText();
-  for (const Option& option : options_.options()) EXPECT_THAT(help, HasSubstr("--" + option.name));
-  EXPECT_THAT(help, HasSubstr("--raft.workers INTEGER  (default 2 threads; 1 to 64)"));
-  EXPECT_THAT(help, HasSubstr("--raft.tick DURATION  (default 100ms; 10ms to 10s)"));
-  EXPECT_THAT(help, HasSubstr("--split.size SIZE  (default 96MiB; 64KiB to 8GiB)"));
-  EXPECT_THAT(help, HasSubstr("--config FILE.toml"));
+TEST_F(OptionSetTest, ANumberAloneIsSecondsInFlagsAndFiles) {
+  ASSERT_EQ(TomlError("[raft]\ntick = 0.5\nelection-timeout = 20\n"), "no error");
+  EXPECT_EQ(config_.tick, 500ms);
+  EXPECT_EQ(config_.election_timeout, 20s);
+  ASSERT_EQ(ParseError({"--raft.tick=2"}), "no error");
+  EXPECT_EQ(config_.tick, 2s);
+  EXPECT_THAT(ParseError({"--raft.tick=100"}), HasSubstr("1m40s is out of range"));
 }
 
 TEST_F(OptionSetTest, ThePrintedConfigurationReadsBackAsTheSame) {
@@ -341,6 +340,21 @@ Ending Handle(OptionSet& options, std::vector<const char*> flags) {
   const auto code =
       options.HandleCommandLine(static_cast<int>(flags.size()), flags.data(), out, err);
   return {code, out.str(), err.str()};
+}
+
+TEST_F(OptionSetTest, HelpAllNamesEveryOptionWithDefaultUnitAndLimits) {
+  const std::string help = Handle(options_, {"--help-all"}).out;
+  for (const Option& option : options_.options()) EXPECT_THAT(help, HasSubstr("--" + option.name));
+  EXPECT_THAT(help, HasSubstr("--raft.workers INTEGER  (default 2 threads; 1 to 64)"));
+  EXPECT_THAT(help, HasSubstr("--raft.tick DURATION  (default 100ms; 10ms to 10s)"));
+  EXPECT_THAT(help, HasSubstr("--split.size SIZE  (default 96MiB; 64KiB to 8GiB)"));
+  EXPECT_THAT(help, HasSubstr("--config FILE.toml"));
+}
+
+TEST_F(OptionSetTest, HelpNamesOnlyTheOptionsForUsers) {
+  EXPECT_THAT(Handle(options_, {"--help"}).out,
+              AllOf(HasSubstr("--listen TEXT"), HasSubstr("--help-all"),
+                    testing::Not(HasSubstr("--raft."))));
 }
 
 TEST_F(OptionSetTest, CheckConfigPrintsOkOrTheError) {

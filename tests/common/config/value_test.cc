@@ -19,7 +19,15 @@ TEST(ValueTest, DurationsAreReadWithTheirUnits) {
                                                               {"100ms", 100'000'000},
                                                               {"1.5s", 1'500'000'000},
                                                               {"1h30m", 5'400'000'000'000},
-                                                              {"2d", 172'800'000'000'000}};
+                                                              {"2d", 172'800'000'000'000},
+                                                              {"600", 600'000'000'000},
+                                                              {"0.25", 250'000'000},
+                                                              {"1e3", 1'000'000'000'000},
+                                                              {"10min", 600'000'000'000},
+                                                              {"1 hour 30 mins", 5'400'000'000'000},
+                                                              {"2 days ", 172'800'000'000'000},
+                                                              {"1 s", 1'000'000'000},
+                                                              {"9223372036854775807ns", INT64_MAX}};
   for (const auto& [text, nanos] : cases) {
     const auto parsed = ParseDuration(text);
     ASSERT_TRUE(parsed.ok()) << text << ": " << parsed.status();
@@ -28,12 +36,20 @@ TEST(ValueTest, DurationsAreReadWithTheirUnits) {
 }
 
 TEST(ValueTest, MalformedDurationsAreRefused) {
-  for (const std::string text : {"", "10", "ms", "-1s", "1 s", "1.2.3s", "1w", "s1", "1e9s",
-                                 "99999999999999999999ns", "300000d5000000d"}) {
+  for (const std::string text :
+       {"", " ", "ms", "-1s", "1h30", "1 2", "1.2.3s", "1w", "s1", "1hs", "1mss", "inf", "nans",
+        "0x10", "1e10s", "99999999999999999999ns", "300000d5000000d"}) {
     const auto parsed = ParseDuration(text);
     ASSERT_FALSE(parsed.ok()) << text << " gave " << parsed->count();
     EXPECT_THAT(std::string(parsed.status().message()), HasSubstr("\"" + text + "\""));
   }
+}
+
+TEST(ValueTest, SecondsReachBeyondWhatNanosecondsHold) {
+  EXPECT_EQ(*ParseSeconds("366000d"), 31'622'400'000.0);
+  EXPECT_EQ(*ParseSeconds("31622399999"), 31'622'399'999.0);
+  EXPECT_EQ(*ParseSeconds("1500ms"), 1.5);
+  EXPECT_THAT(std::string(ParseDuration("366000d").status().message()), HasSubstr("292 years"));
 }
 
 TEST(ValueTest, FormattedDurationsReadBackAsTheSame) {
