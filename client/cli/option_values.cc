@@ -6,12 +6,9 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
-#include <charconv>
 #include <cmath>
-#include <optional>
 #include <string>
 #include <system_error>
-#include <utility>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/numbers.h"
@@ -25,46 +22,10 @@
 namespace flotilla::cli {
 namespace {
 
-constexpr std::array<std::pair<std::string_view, double>, 7> kUnits = {
-    {{"", 1}, {"ms", 0.001}, {"s", 1}, {"m", 60}, {"min", 60}, {"h", 3600}, {"d", 86400}}};
-
 // In seconds: what a clock can add to the present.
 constexpr double kLongestWait = 3e9;
 
-// Null: `text` does not begin with a number.
-const char* ReadNumber(std::string_view text, double& number) {
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  return error == std::errc() && std::isfinite(number) ? end : nullptr;
-}
-
-// Nothing: `text` is no time. 1h30m has two parts; only a number alone needs no unit.
-std::optional<double> SumParts(std::string_view text) {
-  double seconds = 0;
-  std::string_view rest = text;
-  do {
-    const bool is_first = rest.size() == text.size();
-    double number = 0;
-    const char* const end = ReadNumber(rest, number);
-    if (end == nullptr || number < 0) return std::nullopt;
-    rest.remove_prefix(static_cast<size_t>(end - rest.data()));
-    const std::string_view name = rest.substr(0, rest.find_first_of("0123456789."));
-    rest.remove_prefix(name.size());
-    const auto unit = std::find_if(kUnits.begin(), kUnits.end(),
-                                   [name](const auto& one) { return one.first == name; });
-    const bool is_alone = is_first && rest.empty();
-    if (unit == kUnits.end() || (name.empty() && !is_alone)) return std::nullopt;
-    seconds += number * unit->second;
-  } while (!rest.empty());
-  return seconds;
-}
-
 }  // namespace
-
-absl::StatusOr<double> ParseSeconds(std::string_view text) {
-  if (const std::optional<double> seconds = SumParts(text)) return *seconds;
-  return absl::InvalidArgumentError(
-      fmt::format("'{}' is not a time: use 500ms, 5s, 2m, 1h or 7d", text));
-}
 
 absl::StatusOr<uint64_t> ParseTimestamp(const std::string& text) {
   int64_t number = 0;
@@ -96,7 +57,7 @@ absl::StatusOr<std::map<std::string, std::string>> ParseAssignments(
 
 CLI::Option* TakeTime(CLI::Option* option, double min, double max, Seconds seconds) {
   const auto read = [=](std::string& text) -> std::string {
-    const absl::StatusOr<double> time = ParseSeconds(text);
+    const absl::StatusOr<double> time = config::ParseSeconds(text);
     if (!time.ok()) return std::string(FromAbsl(time.status().message()));
     if (*time < min) return fmt::format("'{}' is too short: {} s at least", text, min);
     if (*time > max) return fmt::format("'{}' is too long: {} s at most", text, max);
@@ -135,8 +96,7 @@ CLI::Option* TakeSize(CLI::Option* option, int64_t max) {
 CLI::Option* TakeNumberFrom(CLI::Option* option, int min) {
   const auto check = [min](std::string& text) -> std::string {
     double number = 0;
-    const bool is_number = ReadNumber(text, number) == text.data() + text.size();
-    if (is_number && number >= min) return "";
+    if (absl::SimpleAtod(text, &number) && std::isfinite(number) && number >= min) return "";
     return fmt::format("'{}' is not a number from {} on", text, min);
   };
   return option->check(CLI::Validator(check, ""));

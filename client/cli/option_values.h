@@ -7,7 +7,6 @@
 #include <cstdint>
 #include <map>
 #include <string>
-#include <string_view>
 #include <vector>
 
 #include "absl/status/statusor.h"
@@ -22,9 +21,6 @@ class Validator;
 }  // namespace CLI
 
 namespace flotilla::cli {
-
-// "500ms", "5s", "2m", "1h30m", "7d"; a number alone is seconds.
-absl::StatusOr<double> ParseSeconds(std::string_view text);
 
 // A point in time as toolkit::ParseTime reads it, or any timestamp.
 absl::StatusOr<uint64_t> ParseTimestamp(const std::string& text);
@@ -45,7 +41,7 @@ inline constexpr double kMaxTtlSeconds = 1000.0 * 366 * 86400;
 
 enum class Seconds { kAny, kWhole };
 
-// The option, which holds a number of seconds, takes such a time.
+// The option, which holds a number of seconds, takes what config::ParseSeconds does.
 CLI::Option* TakeTime(CLI::Option* option, double min, double max = 1e10,
                       Seconds seconds = Seconds::kAny);
 // The option, which holds a timestamp, takes what ParseTimestamp does. `purpose` begins its help.

@@ -17,24 +17,6 @@
 namespace flotilla::toolkit {
 namespace {
 
-// "10 minutes", "1h30m".
-std::optional<absl::Duration> ParseAge(absl::string_view text) {
-  const auto age = config::ParseDuration(absl::StrReplaceAll(text, {{" ", ""},
-                                                                    {"seconds", "s"},
-                                                                    {"second", "s"},
-                                                                    {"secs", "s"},
-                                                                    {"sec", "s"},
-                                                                    {"minutes", "m"},
-                                                                    {"minute", "m"},
-                                                                    {"mins", "m"},
-                                                                    {"min", "m"},
-                                                                    {"hours", "h"},
-                                                                    {"hour", "h"},
-                                                                    {"days", "d"},
-                                                                    {"day", "d"}}));
-  return age.ok() ? std::optional(absl::FromChrono(*age)) : std::nullopt;
-}
-
 struct Instants {
   absl::Time first;
   bool is_unique;
@@ -96,7 +78,9 @@ absl::StatusOr<uint64_t> ParseTime(std::string_view text, int64_t now_ms, absl::
     if (int64_t seconds = 0; absl::SimpleAtoi(rest, &seconds))
       time = absl::FromUnixSeconds(seconds);
   } else if (absl::ConsumeSuffix(&rest, "ago")) {
-    if (const std::optional<absl::Duration> age = ParseAge(rest)) time = now - *age;
+    if (const auto age = config::ParseDuration(FromAbsl(rest)); age.ok()) {
+      time = now - absl::FromChrono(*age);
+    }
   } else if (!is_number) {
     time = lower == "now" ? now : ParseDate(lower, now, local);
   }

@@ -109,7 +109,9 @@ absl::StatusOr<OptionTexts> Changed(const LeaderState& state, OptionTexts texts,
     }
     texts.erase(name);
   }
-  for (const auto& [name, value] : request.values()) texts[name] = value;
+  for (const auto& [name, value] : request.values()) {
+    texts[name] = StoredOptionText(name, value);
+  }
   RETURN_IF_ERROR(CheckTexts(state, texts));
   return texts;
 }
@@ -175,7 +177,9 @@ meta::v1::Command ToCommand(const steering::v1::SetOptionsRequest& request, int6
     return command;
   }
   *body.mutable_reset() = request.reset();
-  *body.mutable_values() = request.values();
+  for (const auto& [name, value] : request.values()) {
+    (*body.mutable_values())[name] = StoredOptionText(name, value);
+  }
   if (request.has_ttl_seconds()) {
     body.set_expires_at_ms(now_ms + static_cast<int64_t>(request.ttl_seconds()) * 1000);
   }

@@ -1,5 +1,7 @@
 #include "pd/api/store_options.h"
 
+#include <algorithm>
+
 #include "absl/strings/str_cat.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
@@ -34,6 +36,22 @@ absl::Status CheckStoreOptions(const OptionTexts& set) {
     RETURN_IF_ERROR(config::SetText(known, name, text));
   }
   return known.Check();
+}
+
+std::string StoredOptionText(std::string_view name, const std::string& text) {
+  config::LiveStoreOptions live;
+  ScheduleConfig schedule;
+  config::OptionSet known("flotilla-pd", "");
+  if (IsStoreOption(name)) {
+    name.remove_prefix(kStoreOptionPrefix.size());
+    config::AddLiveStoreOptions(known, live);
+  } else {
+    AddScheduleOptions(known, schedule);
+  }
+  const auto option = std::ranges::find(known.options(), name, &config::Option::name);
+  if (option == known.options().end() || option->kind != config::Kind::kDuration) return text;
+  const auto duration = config::ParseDuration(text);
+  return duration.ok() ? config::FormatDuration(*duration) : text;
 }
 
 std::map<std::string, std::string> StoreOptionsIn(const OptionTexts& set) {

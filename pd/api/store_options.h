@@ -24,6 +24,9 @@ inline bool IsStoreOption(std::string_view name) { return name.starts_with(kStor
 std::vector<steering::v1::Option> DescribeStoreOptions(const OptionTexts& set);
 // NotFound or InvalidArgument, with the option's name, for the first of `set` that no store takes.
 absl::Status CheckStoreOptions(const OptionTexts& set);
+// The form in which `text` is stored for an option of PD or of stores. A duration is written as
+// FormatDuration does, because servers of the previous release parse it too, with fewer spellings.
+std::string StoredOptionText(std::string_view name, const std::string& text);
 // As stores know them.
 std::map<std::string, std::string> StoreOptionsIn(const OptionTexts& set);
 

@@ -13,15 +13,11 @@
 #include "client/toolkit/table.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
+#include "common/config/value.h"
 #include "common/env/thread_scheduler.h"
 
 namespace flotilla::cli {
 namespace {
-
-absl::StatusOr<env::Duration> ParseDuration(const std::string& text) {
-  ASSIGN_OR_RETURN(const double seconds, ParseSeconds(text));
-  return env::Duration(static_cast<int64_t>(seconds * 1e9));
-}
 
 double Micros(env::Duration duration) { return static_cast<double>(duration.count()) / 1000; }
 
@@ -190,9 +186,9 @@ class BenchCommand final : public ResultCommand {
     if (distribution_ == "uniform") options_.workload.distribution = KeyDistribution::kUniform;
     if (distribution_ == "zipfian") options_.workload.distribution = KeyDistribution::kZipfian;
     if (distribution_ == "latest") options_.workload.distribution = KeyDistribution::kLatest;
-    ASSIGN_OR_RETURN(options_.duration, ParseDuration(duration_));
-    ASSIGN_OR_RETURN(options_.warm_up, ParseDuration(warm_up_));
-    ASSIGN_OR_RETURN(options_.interval, ParseDuration(interval_));
+    ASSIGN_OR_RETURN(options_.duration, config::ParseDuration(duration_));
+    ASSIGN_OR_RETURN(options_.warm_up, config::ParseDuration(warm_up_));
+    ASSIGN_OR_RETURN(options_.interval, config::ParseDuration(interval_));
     if (options_.interval > env::Duration::zero() && options_.interval < kMinInterval) {
       return absl::InvalidArgumentError(
           fmt::format("--interval {} is too short: 10ms at least, or 0s for none", interval_));

@@ -16,6 +16,7 @@
 #include "client/toolkit/text_lines.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
+#include "common/config/value.h"
 #include "flotilla/client/prefix_range.h"
 
 namespace flotilla::cli {
@@ -148,7 +149,7 @@ class StatementParser {
       ASSIGN_OR_RETURN(snapshot.timestamp, ParseTimestamp(options_["--at"]));
       statement_.snapshot = snapshot;
     } else if (options_.contains("--ago")) {
-      ASSIGN_OR_RETURN(const double seconds, ParseSeconds(options_["--ago"]));
+      ASSIGN_OR_RETURN(const double seconds, config::ParseSeconds(options_["--ago"]));
       if (seconds > kMaxAgoSeconds) return Wrong("--ago is limited to 365d");
       snapshot.staleness = ToMillis(seconds);
       statement_.snapshot = snapshot;

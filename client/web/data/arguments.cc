@@ -5,7 +5,7 @@
 
 #include <algorithm>
 #include <charconv>
-#include <chrono>
+#include <cmath>
 #include <utility>
 
 #include "client/toolkit/record_reader.h"
@@ -39,13 +39,11 @@ absl::StatusOr<bool> ParseFlag(std::string_view name, std::string_view text) {
 }
 
 absl::StatusOr<uint64_t> ParseTtl(std::string_view text) {
-  constexpr std::chrono::seconds kSecond(1);
-  std::optional<uint64_t> seconds = WholeNumberOf(text);
-  if (!seconds) {
-    const auto time = config::ParseDuration(text);
-    if (time.ok() && (*time % kSecond).count() == 0) seconds = *time / kSecond;
+  const absl::StatusOr<double> seconds = config::ParseSeconds(text);
+  if (seconds.ok() && *seconds == std::floor(*seconds) &&
+      *seconds <= static_cast<double>(toolkit::kMaxRecordTtlSeconds)) {
+    return static_cast<uint64_t>(*seconds);
   }
-  if (seconds && *seconds <= static_cast<uint64_t>(toolkit::kMaxRecordTtlSeconds)) return *seconds;
   return WrongParameter("ttl", text,
                         fmt::format("whole seconds from 0 (none) to {}, or a time such as 10m",
                                     toolkit::kMaxRecordTtlSeconds));

@@ -7,11 +7,11 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
-#include "absl/time/time.h"
 #include "client/toolkit/byte_text.h"
 #include "client/toolkit/json.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
+#include "common/config/value.h"
 
 namespace flotilla::web::rqlite {
 namespace {
@@ -82,13 +82,10 @@ absl::StatusOr<Script> ScriptIn(Json& json) {
 }  // namespace
 
 absl::StatusOr<env::Duration> ParseDuration(std::string_view name, std::string_view text) {
-  absl::Duration duration;
-  if (!absl::ParseDuration(ToAbsl(text), &duration) || duration < absl::ZeroDuration() ||
-      duration == absl::InfiniteDuration()) {
-    return absl::InvalidArgumentError(
-        fmt::format("{} must be a duration such as 500ms or 1m30s", name));
-  }
-  return absl::ToChronoNanoseconds(duration);
+  const absl::StatusOr<env::Duration> duration = config::ParseDuration(text);
+  if (duration.ok()) return *duration;
+  return absl::InvalidArgumentError(
+      fmt::format("{} must be a duration such as 500ms or 1m30s", name));
 }
 
 absl::Status CheckParameters(const http::Parameters& query,

@@ -57,7 +57,7 @@ struct Request {
   bool is_load = false;
 };
 
-// In Go's notation, such as "500ms" or "1m30s".
+// The parameter `name`, such as "500ms" or "1m30s".
 absl::StatusOr<env::Duration> ParseDuration(std::string_view name, std::string_view text);
 // InvalidArgument names a parameter that is neither `known` nor one of those that all routes take.
 absl::Status CheckParameters(const http::Parameters& query,

@@ -327,15 +327,18 @@ TEST(CliTest, TimesHaveUnits) {
   EXPECT_EQ(cli.last_options().timeout, std::chrono::seconds(2));
   EXPECT_EQ(cli.Run({"kv", "put", "k", "v", "--ttl=2d"}).code, ExitCode::kOk);
   EXPECT_EQ(cli.Run({"kv", "ttl", "k"}).out, "172800 s\n");
+  EXPECT_EQ(cli.Run({"kv", "put", "k", "v", "--ttl=3 hours", "--timeout=2000000us"}).code,
+            ExitCode::kOk);
+  EXPECT_EQ(cli.Run({"kv", "ttl", "k"}).out, "10800 s\n");
   EXPECT_EQ(cli.Run({"kv", "put", "k", "v", "--ttl=1h30m"}).code, ExitCode::kOk);
   EXPECT_EQ(cli.Run({"kv", "ttl", "k", "--timeout=1e10"}).out, "5400 s\n") << "for ever";
   for (const auto& [time, complaint] : std::vector<std::pair<std::string, std::string>>{
-           {"5x", "'5x' is not a time: use 500ms, 5s, 2m, 1h or 7d"},
-           {"-1", "is not a time"},
-           {"5m-1", "is not a time"},
-           {"1h30", "is not a time"},
-           {"1.5.5", "is not a time"},
-           {"", "is not a time"},
+           {"5x", "\"5x\" is not a duration such as 100ms, 10s or 1h30m"},
+           {"-1", "is not a duration"},
+           {"5m-1", "is not a duration"},
+           {"1h30", "is not a duration"},
+           {"1.5.5", "is not a duration"},
+           {"", "is not a duration"},
            {"1500ms", "not a whole number of seconds"},
            {"1e99", "is too long"}}) {
     const CliResult result = cli.Run({"kv", "put", "k", "v", "--ttl", time});

@@ -79,7 +79,6 @@ TEST_F(TimeTextTest, OtherTextsAreRefused) {
                            " ",
                            "ago",
                            "10m",
-                           "10 ago",
                            "-5m ago",
                            "1 month ago",
                            "99999999999999d ago",

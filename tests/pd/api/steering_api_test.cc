@@ -346,6 +346,14 @@ TEST_F(SteeringApiTest, OptionsOfStoresAreCheckedAndGivenToAllStores) {
   EXPECT_TRUE(given().empty());
 }
 
+TEST_F(SteeringApiTest, ADurationIsStoredInTheFormThatAllServersRead) {
+  EXPECT_EQ(Set("gc.retention", "7200").changed(0).value(), "2h");
+  EXPECT_EQ(Set("store.scrub.interval", "90min").changed(0).value(), "1h30m");
+  EXPECT_EQ(Set("store.scrub.interval", "1.5 hours").changed_size(), 0);
+  EXPECT_EQ(*ReadOptionTexts(store_.reader()),
+            (OptionTexts{{"gc.retention", "2h"}, {"store.scrub.interval", "1h30m"}}));
+}
+
 TEST_F(SteeringApiTest, ATemporaryOptionEndsByItself) {
   const std::string name = "schedule.max-leader-operators";
   EXPECT_EQ(Set(name, "7").changed_size(), 1);

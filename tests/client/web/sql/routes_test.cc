@@ -135,7 +135,8 @@ TEST_F(SqlRoutesTest, InvalidRequestsAreRefusedWhole) {
         R"([["SELECT :a", {"a": 1, "a": 2}]])"}) {
     EXPECT_EQ(Send("/db/execute", body).status, 400) << body;
   }
-  for (const std::string query : {"db_timeout=5", "db_timeout=1h", "trasaction", "db=a/b", "q=1"}) {
+  for (const std::string query :
+       {"db_timeout=5x", "db_timeout=1h", "trasaction", "db=a/b", "q=1"}) {
     EXPECT_EQ(Send("/db/execute?" + query, R"(["SELECT 1"])").status, 400) << query;
   }
   EXPECT_EQ(Send("/db/execute?db=none", R"j(["CREATE TABLE t(x)"])j").status, 404);
