@@ -39,10 +39,11 @@ foreach(folder
     common/base common/allocator
     common/env common/config common/metrics common/raft common/backup common/json
     common/net common/crypt common/errors common/disk common/tls
-    common/engine common/sqlite common/tcp common/locks common/auth
+    common/engine common/sqlite common/tcp common/locks common/auth common/curl
     common/raftlog common/http common/jwt
     common/rpc
     common/diagnostics common/encryption common/multiraft common/pdclient common/transport
+    common/upgrade
     store pd client)
   if(NOT FLOTILLA_SDK_ONLY OR folder MATCHES "^(client|common/(base|env|config|metrics|crypt|errors|tls|sqlite|locks|rpc|pdclient))$")
     add_subdirectory(${folder})

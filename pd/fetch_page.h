@@ -1,4 +1,4 @@
-// Reads a page of an identity provider with libcurl. Thread-safe.
+// Reads a page of an identity provider. Thread-safe.
 #ifndef FLOTILLA_PD_FETCH_PAGE_H_
 #define FLOTILLA_PD_FETCH_PAGE_H_
 

@@ -1,4 +1,3 @@
-pkg_check_modules(curl REQUIRED IMPORTED_TARGET libcurl)
 flotilla_library(encryption DEPS flotilla::base flotilla::env flotilla::config flotilla::metrics flotilla::crypt flotilla::tls
   flotilla::engine flotilla::raftlog flotilla::rpc flotilla::proto)
-target_link_libraries(flotilla_encryption PRIVATE PkgConfig::curl nlohmann_json::nlohmann_json)
+target_link_libraries(flotilla_encryption PRIVATE flotilla::curl nlohmann_json::nlohmann_json)

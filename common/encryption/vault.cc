@@ -1,11 +1,9 @@
 #include "common/encryption/vault.h"
 
-#include <curl/curl.h>
 #include <fmt/format.h>
 #include <poll.h>
 
 #include <algorithm>
-#include <memory>
 #include <nlohmann/json.hpp>
 #include <optional>
 #include <utility>
@@ -17,8 +15,8 @@
 #include "common/base/text_input.h"
 #include "common/config/security.h"
 #include "common/crypt/ciphers.h"
+#include "common/curl/client.h"
 #include "common/env/posix_file_system.h"
-#include "common/tls/identity.h"
 
 namespace flotilla::encryption {
 namespace {
@@ -29,16 +27,6 @@ constexpr int kMaxVaultRetries = 2;
 constexpr size_t kMaxVaultBytes = 64 << 10;
 constexpr env::Duration kMaxRenewalInterval = std::chrono::hours(1);
 constexpr env::Duration kFailedRenewalInterval = std::chrono::seconds(10);
-
-using CurlLong = long;  // NOLINT(google-runtime-int): curl reads and writes this type.
-
-size_t TakeVaultBytes(char* data, size_t /*size*/, size_t count, void* body) {
-  return static_cast<std::string*>(body)->append(data, count).size() <= kMaxVaultBytes ? count : 0;
-}
-
-int AbortIfStopped(void* stopped, curl_off_t, curl_off_t, curl_off_t, curl_off_t) {
-  return static_cast<const std::atomic<bool>*>(stopped)->load() ? 1 : 0;
-}
 
 absl::StatusOr<std::string> VaultToken(const std::string& path) {
   absl::StatusOr<std::string> text = env::ReadFile(env::PosixFileSystem(), path, kMaxVaultBytes);
@@ -66,7 +54,7 @@ env::Duration VaultRetryPause() {
 
 }  // namespace
 
-struct Vault::Answer {
+struct Vault::Answer : curl::Response {
   nlohmann::json At(const std::string& path) const {
     const auto json = nlohmann::json::parse(body, nullptr, /*allow_exceptions=*/false);
     const nlohmann::json::json_pointer pointer(path);
@@ -78,12 +66,14 @@ struct Vault::Answer {
   }
   std::optional<std::chrono::seconds> SecondsAt(const std::string& path) const {
     const nlohmann::json value = At(path);
-    if (code != 200 || !value.is_number_unsigned()) return std::nullopt;
+    if (status != 200 || !value.is_number_unsigned()) return std::nullopt;
     return std::chrono::seconds(std::min<uint64_t>(value.get<uint64_t>(), INT32_MAX));
   }
-  bool IsRedirection() const { return code == 301 || code == 302 || code == 307; }
+  bool IsRedirection() const { return status == 301 || status == 302 || status == 307; }
   // During an election, standbys may redirect to each other.
-  bool MayPass() const { return code >= 500 || code == 429 || code == 412 || IsRedirection(); }
+  bool MayPass() const {
+    return status >= 500 || status == 429 || status == 412 || IsRedirection();
+  }
   // Vault's reason is left out if it repeats the `secret` of the request.
   absl::Status Failure(const std::string& wanted, const std::string& secret) const {
     std::string reason = TextAt("/errors/0");
@@ -91,63 +81,29 @@ struct Vault::Answer {
     std::ranges::replace_if(reason, absl::ascii_iscntrl, ' ');
     return absl::Status(
         MayPass() ? absl::StatusCode::kUnavailable : absl::StatusCode::kFailedPrecondition,
-        fmt::format("Vault at {} has answered with status {}: {}", url, code,
+        fmt::format("Vault at {} has answered with status {}: {}", url, status,
                     reason.substr(0, 300)));
   }
 
   std::string url;
-  CurlLong code = 0;
-  std::string body = {};
-  std::string location = {};
-  std::chrono::seconds retry_after{0};
 };
 
 absl::StatusOr<Vault::Answer> Vault::Send(const std::string& url, const std::string& body,
                                           env::Instant end) const {
-  const config::Encryption& options = *options_;
-  const std::unique_ptr<curl_slist, decltype(&curl_slist_free_all)> headers(
-      curl_slist_append(nullptr, "Content-Type: application/json"), &curl_slist_free_all);
-  curl_slist_append(headers.get(), "X-Vault-Request: true");
-  if (!options.vault_token_file.empty()) {
-    ASSIGN_OR_RETURN(const std::string token, VaultToken(options.vault_token_file));
-    curl_slist_append(headers.get(), ("X-Vault-Token: " + token).c_str());
+  curl::Headers headers = {{"Content-Type", "application/json"}, {"X-Vault-Request", "true"}};
+  if (!options_->vault_token_file.empty()) {
+    ASSIGN_OR_RETURN(headers["X-Vault-Token"], VaultToken(options_->vault_token_file));
   }
-  const std::unique_ptr<CURL, decltype(&curl_easy_cleanup)> owner(curl_easy_init(),
-                                                                  &curl_easy_cleanup);
-  CURL* const curl = owner.get();
-  Answer answer{url};
-  const CurlLong left_ms = std::max<CurlLong>(env::Millis(end - env::SystemClock().Now()), 1);
-  curl_easy_setopt(curl, CURLOPT_URL, url.c_str());
-  curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers.get());
-  if (!body.empty()) curl_easy_setopt(curl, CURLOPT_POSTFIELDS, body.c_str());
-  curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, &TakeVaultBytes);
-  curl_easy_setopt(curl, CURLOPT_WRITEDATA, &answer.body);
-  curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, left_ms);
-  curl_easy_setopt(curl, CURLOPT_XFERINFOFUNCTION, &AbortIfStopped);
-  curl_easy_setopt(curl, CURLOPT_XFERINFODATA, stopped_);
-  curl_easy_setopt(curl, CURLOPT_NOPROGRESS, 0L);
-  curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
-  // A proxy would see the key.
-  if (url.starts_with("http://")) curl_easy_setopt(curl, CURLOPT_NOPROXY, "*");
-  if (!options.vault_ca.empty()) {
-    curl_easy_setopt(curl, CURLOPT_CAINFO, options.vault_ca.c_str());
-    curl_easy_setopt(curl, CURLOPT_CAPATH, nullptr);
-  } else if (const std::string ca_file = tls::SystemCaFile(); !ca_file.empty()) {
-    curl_easy_setopt(curl, CURLOPT_CAINFO, ca_file.c_str());
-  }
-  if (const CURLcode code = curl_easy_perform(curl); code != CURLE_OK) {
-    return absl::UnavailableError(
-        fmt::format("the request to Vault at {} has failed: {}", url, curl_easy_strerror(code)));
-  }
-  curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &answer.code);
-  const char* location = nullptr;
-  curl_easy_getinfo(curl, CURLINFO_REDIRECT_URL, &location);
-  if (location != nullptr) answer.location = location;
-  curl_off_t retry_after = 0;
-  curl_easy_getinfo(curl, CURLINFO_RETRY_AFTER, &retry_after);
-  answer.retry_after =
-      std::clamp(std::chrono::seconds(retry_after), std::chrono::seconds(0), kVaultTimeLimit);
-  return answer;
+  // A new client reads the file of the authorities again.
+  curl::Client client({.ca_file = options_->vault_ca,
+                       .advice = "check encryption.vault-key and encryption.vault-ca",
+                       .must_abort = [this](env::Instant) { return stopped_->load(); }});
+  absl::StatusOr<curl::Response> response =
+      client.Send({body.empty() ? "GET" : "POST", url, std::move(headers), body, kMaxVaultBytes,
+                   end - env::SystemClock().Now()});
+  if (response.ok()) return Answer{*std::move(response), url};
+  return absl::UnavailableError(fmt::format("the request to Vault at {} has failed: {}", url,
+                                            FromAbsl(response.status().message())));
 }
 
 absl::StatusOr<Vault::Answer> Vault::SendToActiveNode(const std::string& url,
@@ -170,7 +126,10 @@ absl::StatusOr<Vault::Answer> Vault::Request(const std::string& url, const std::
     absl::StatusOr<Answer> answer = SendToActiveNode(url, body, end);
     const bool may_pass = answer.ok() ? answer->MayPass() : absl::IsUnavailable(answer.status());
     env::Duration pause = attempt * VaultRetryPause();
-    if (answer.ok()) pause = std::max<env::Duration>(pause, answer->retry_after);
+    if (answer.ok()) {
+      pause = std::max<env::Duration>(
+          pause, std::clamp(answer->retry_after, std::chrono::seconds(0), kVaultTimeLimit));
+    }
     const env::Instant next = clock.Now() + pause;
     if (!may_pass || attempt > kMaxVaultRetries || next >= end) return answer;
     while (clock.Now() < next && !*stopped_) poll(nullptr, 0, kStopCheckMs);
@@ -225,7 +184,7 @@ absl::StatusOr<std::string> Vault::Transit(const std::string& action, const std:
   url.replace(url.rfind("/keys/") + 1, std::string_view("keys").size(), action);
   ASSIGN_OR_RETURN(const Answer answer, Request(url, nlohmann::json{{field, value}}.dump()));
   std::string text = answer.TextAt("/data/" + wanted);
-  if (answer.code == 200 && !text.empty()) return text;
+  if (answer.status == 200 && !text.empty()) return text;
   return answer.Failure(wanted, value);
 }
 

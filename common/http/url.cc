@@ -4,6 +4,9 @@
 #include <charconv>
 #include <optional>
 
+#include "absl/strings/ascii.h"
+#include "spdlog/fmt/fmt.h"
+
 namespace flotilla::http {
 namespace {
 
@@ -43,6 +46,16 @@ std::string PercentDecode(std::string_view text, bool plus_is_space) {
     if (escaped.has_value()) i += 2;
   }
   return bytes;
+}
+
+std::string PercentEncode(std::string_view text, std::string_view kept) {
+  std::string encoded;
+  for (const char c : text) {
+    const bool is_plain = absl::ascii_isalnum(c) || c == '-' || c == '.' || c == '_' || c == '~' ||
+                          kept.find(c) != kept.npos;
+    encoded += is_plain ? std::string(1, c) : fmt::format("%{:02X}", static_cast<uint8_t>(c));
+  }
+  return encoded;
 }
 
 Parameters ParseQuery(std::string_view query) {

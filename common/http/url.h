@@ -21,6 +21,8 @@ const std::string* FindParameter(const Parameters& parameters, std::string_view 
 absl::Status CheckEscapes(std::string_view text);
 // A % that CheckEscapes would refuse stands for itself.
 std::string PercentDecode(std::string_view text, bool plus_is_space);
+// Encodes all but letters, digits, "-._~" and the characters in `kept`.
+std::string PercentEncode(std::string_view text, std::string_view kept = "");
 // `query` is what follows the question mark. Names and values are decoded, and + is a space.
 Parameters ParseQuery(std::string_view query);
 

@@ -9,6 +9,7 @@ FLOORS = [
     ("common/backup", 1), ("common/json", 1),
     ("common/net", 2), ("common/crypt", 2), ("common/errors", 2), ("common/disk", 2), ("common/tls", 2),
     ("common/engine", 3), ("common/sqlite", 3), ("common/tcp", 3), ("common/locks", 3), ("common/auth", 3),
+    ("common/curl", 3),
     ("common/raftlog", 4), ("common/http", 4), ("common/jwt", 4),
     ("common/rpc", 5),
     ("common/diagnostics", 6),

@@ -12,6 +12,7 @@
 #include "common/base/status_macros.h"
 #include "common/base/units.h"
 #include "common/env/child_process.h"
+#include "common/http/url.h"
 
 namespace flotilla::backup {
 namespace {
@@ -34,17 +35,19 @@ absl::StatusOr<AwsKeys> Checked(AwsKeys keys, const std::string& expiry, std::st
   return keys;
 }
 
-absl::StatusOr<std::string> OutputOfProcess(const std::string& command, const CurlClient& http) {
+absl::StatusOr<std::string> OutputOfProcess(const std::string& command,
+                                            const Interruption& interruption) {
   const env::Instant began = env::SystemClock().Now();
   absl::StatusOr<std::string> output = env::RunCommand(
-      command, {kProcessTime, kMaxCredentialsBytes}, [&] { return http.MustAbort(began); });
+      command, {kProcessTime, kMaxCredentialsBytes}, [&] { return interruption.MustAbort(began); });
   if (output.ok() || absl::IsCancelled(output.status())) return output;
   return absl::FailedPreconditionError(
       fmt::format("credential_process has failed: {}", FromAbsl(output.status().message())));
 }
 
-absl::StatusOr<AwsKeys> KeysFromProcess(const std::string& command, const CurlClient& http) {
-  ASSIGN_OR_RETURN(const std::string output, OutputOfProcess(command, http));
+absl::StatusOr<AwsKeys> KeysFromProcess(const std::string& command,
+                                        const Interruption& interruption) {
+  ASSIGN_OR_RETURN(const std::string output, OutputOfProcess(command, interruption));
   const auto json = nlohmann::json::parse(output, nullptr, /*allow_exceptions=*/false);
   if (!json.is_object() || !json.contains("Version") || json["Version"] != 1) {
     return absl::FailedPreconditionError(
@@ -59,7 +62,7 @@ absl::StatusOr<AwsKeys> KeysFromProcess(const std::string& command, const CurlCl
 
 // The file is read each time, because its writer renews the token too.
 absl::StatusOr<AwsKeys> KeysFromWebIdentity(const AwsSettings& settings, const std::string& path,
-                                            CurlClient& http) {
+                                            curl::Client& client) {
   const std::string role = settings.Get({"AWS_ROLE_ARN"}, "role_arn");
   if (role.empty()) return absl::FailedPreconditionError("a web identity token needs AWS_ROLE_ARN");
   const absl::StatusOr<std::string> token = settings.ReadFile(path);
@@ -70,14 +73,14 @@ absl::StatusOr<AwsKeys> KeysFromWebIdentity(const AwsSettings& settings, const s
   const std::string form = fmt::format(
       "Action=AssumeRoleWithWebIdentity&Version=2011-06-15&RoleArn={}&RoleSessionName={}&"
       "WebIdentityToken={}",
-      UriEncoded(role), UriEncoded(session.empty() ? "flotilla" : session),
-      UriEncoded(Trimmed(*token, " \t\r\n")));
-  const absl::StatusOr<CurlClient::Response> response =
-      http.Send({"POST",
-                 url + '/',
-                 {{"content-type", "application/x-www-form-urlencoded"}},
-                 form,
-                 kMaxCredentialsBytes});
+      http::PercentEncode(role), http::PercentEncode(session.empty() ? "flotilla" : session),
+      http::PercentEncode(Trimmed(*token, " \t\r\n")));
+  const absl::StatusOr<curl::Response> response =
+      client.Send({"POST",
+                   url + '/',
+                   {{"content-type", "application/x-www-form-urlencoded"}},
+                   form,
+                   kMaxCredentialsBytes});
   if (!response.ok()) {
     return absl::Status(response.status().code(),
                         fmt::format("{}: {}", url, FromAbsl(response.status().message())));
@@ -123,7 +126,7 @@ absl::StatusOr<AwsKeys> AwsCredentials::Fetch() const {
                    "", "profile " + now.profile_name());
   }
   const std::string command = now.Get({}, "credential_process");
-  if (!command.empty()) return KeysFromProcess(command, http_);
+  if (!command.empty()) return KeysFromProcess(command, interruption_);
   return absl::FailedPreconditionError(
       "S3 needs the variables AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, a readable profile with "
       "keys or a credential_process, or AWS_WEB_IDENTITY_TOKEN_FILE; for another service than "

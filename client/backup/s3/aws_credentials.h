@@ -12,7 +12,8 @@
 
 #include "absl/time/time.h"
 #include "client/backup/s3/aws_settings.h"
-#include "client/backup/s3/curl_client.h"
+#include "client/backup/s3/interruption.h"
+#include "common/curl/client.h"
 
 namespace flotilla::backup {
 
@@ -27,9 +28,9 @@ struct AwsKeys {
 
 class AwsCredentials {
  public:
-  // `http` must outlive it.
-  AwsCredentials(AwsSettings settings, CurlClient* http)
-      : settings_(std::move(settings)), http_(*http) {}
+  // `http` and `interruption` must outlive it.
+  AwsCredentials(AwsSettings settings, curl::Client* http, const Interruption* interruption)
+      : settings_(std::move(settings)), http_(*http), interruption_(*interruption) {}
 
   // Unavailable: their source may recover, so the caller should ask again.
   absl::StatusOr<AwsKeys> Get();
@@ -41,7 +42,8 @@ class AwsCredentials {
   absl::StatusOr<AwsKeys> Fetch() const;
 
   const AwsSettings settings_;
-  CurlClient& http_;
+  curl::Client& http_;
+  const Interruption& interruption_;
   Mutex mutex_;
   std::optional<AwsKeys> keys_ ABSL_GUARDED_BY(mutex_);
   absl::Time renew_at_ ABSL_GUARDED_BY(mutex_) = absl::InfinitePast();

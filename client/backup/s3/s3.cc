@@ -21,6 +21,7 @@
 #include "common/base/units.h"
 #include "common/env/clock.h"
 #include "common/env/random.h"
+#include "common/http/url.h"
 
 namespace flotilla::backup {
 namespace {
@@ -65,7 +66,7 @@ std::string ContentMd5(std::string_view body) {
 // Adds the headers of AWS's signature version 4. `key` and `query` are encoded, and the parameters
 // are sorted. `headers` has the hash of the body.
 void Sign(const S3Settings& settings, const AwsKeys& keys, std::string_view method,
-          std::string_view key, std::string_view query, CurlClient::Headers& headers) {
+          std::string_view key, std::string_view query, curl::Headers& headers) {
   const std::string address = settings.url.substr(settings.url.find("://") + 3) + '/';
   const size_t slash = address.find('/');
   const std::string time = absl::FormatTime(
@@ -100,7 +101,7 @@ struct Verdict {
   bool have_keys_expired = false;
 };
 
-Verdict JudgeResponse(const CurlClient::Response& response) {
+Verdict JudgeResponse(const curl::Response& response) {
   if (response.status / 100 == 2) return {};
   pugi::xml_document document;
   document.load_buffer(response.body.data(), response.body.size());
@@ -140,8 +141,11 @@ class S3 final : public Location {
  public:
   S3(S3Settings settings, const AwsSettings& aws)
       : settings_(std::move(settings)),
-        http_(aws.Get({"AWS_CA_BUNDLE"}, "ca_bundle")),
-        credentials_(aws, &http_) {}
+        http_(
+            {.ca_file = aws.Get({"AWS_CA_BUNDLE"}, "ca_bundle"),
+             .advice = "check AWS_ENDPOINT_URL and AWS_CA_BUNDLE",
+             .must_abort = [this](env::Instant began) { return interruption_.MustAbort(began); }}),
+        credentials_(aws, &http_, &interruption_) {}
 
   absl::Status Put(const std::string& path, std::string_view data, IfExists if_exists) override {
     Request request{"PUT", settings_.prefix + path, "", data};
@@ -188,7 +192,7 @@ class S3 final : public Location {
     return sizes;
   }
 
-  void Interrupt() override { http_.Interrupt(); }
+  void Interrupt() override { interruption_.Interrupt(); }
 
  private:
   struct Request {
@@ -215,8 +219,8 @@ class S3 final : public Location {
                     Visit visit) {
     for (std::string token;;) {
       const std::string query =
-          (token.empty() ? "" : fmt::format("continuation-token={}&", UriEncoded(token))) +
-          "delimiter=%2F&list-type=2&prefix=" + UriEncoded(prefix);
+          (token.empty() ? "" : fmt::format("continuation-token={}&", http::PercentEncode(token))) +
+          "delimiter=%2F&list-type=2&prefix=" + http::PercentEncode(prefix);
       ASSIGN_OR_RETURN(const std::string xml, Send({"GET", "", query}));
       pugi::xml_document document;
       const bool is_xml = document.load_buffer(xml.data(), xml.size());
@@ -236,7 +240,7 @@ class S3 final : public Location {
   }
 
   absl::StatusOr<std::string> Send(const Request& request) {
-    CurlClient::Headers headers{{"x-amz-content-sha256", Sha256Hex(request.body)}};
+    curl::Headers headers{{"x-amz-content-sha256", Sha256Hex(request.body)}};
     if (request.method == "PUT") {
       headers["content-type"] = "application/octet-stream";
       headers["content-md5"] = ContentMd5(request.body);
@@ -259,7 +263,8 @@ class S3 final : public Location {
       if (waited >= kReportDelayAfter && has_responded_) ReportDelay(text);
       // Requests that have failed together do not return together.
       const env::Duration jitter(env::Random::SystemSeed() % (wait / 2).count());
-      if (!http_.Pause(wait - jitter)) return absl::CancelledError("interrupted during " + text);
+      if (!interruption_.Pause(wait - jitter))
+        return absl::CancelledError("interrupted during " + text);
     }
   }
 
@@ -271,18 +276,17 @@ class S3 final : public Location {
         fmt::format("waiting for up to {} minutes: {}", kPatience / std::chrono::minutes(1), text));
   }
 
-  absl::StatusOr<std::string> Attempt(const Request& request, CurlClient::Headers headers,
+  absl::StatusOr<std::string> Attempt(const Request& request, curl::Headers headers,
                                       bool& has_renewed_keys) {
     ASSIGN_OR_RETURN(const AwsKeys keys, credentials_.Get());
-    const std::string key = UriEncoded(request.key, "/");
+    const std::string key = http::PercentEncode(request.key, "/");
     Sign(settings_, keys, request.method, key, request.query, headers);
     const std::string url = fmt::format("{}/{}{}{}", settings_.url, key,
                                         request.query.empty() ? "" : "?", request.query);
     // An error has a body too.
     const uint64_t max_bytes = std::max<uint64_t>(request.max_bytes, 64 * kKiB);
-    ASSIGN_OR_RETURN(
-        CurlClient::Response response,
-        http_.Send({request.method, url, std::move(headers), request.body, max_bytes}));
+    ASSIGN_OR_RETURN(curl::Response response, http_.Send({request.method, url, std::move(headers),
+                                                          request.body, max_bytes}));
     has_responded_ = true;
     const Verdict verdict = JudgeResponse(response);
     if (verdict.blames_keys && credentials_.Discard(keys)) {
@@ -300,7 +304,8 @@ class S3 final : public Location {
   }
 
   const S3Settings settings_;
-  CurlClient http_;
+  Interruption interruption_;
+  curl::Client http_;
   AwsCredentials credentials_;
   std::atomic<bool> has_responded_ = false;
   std::atomic<bool> has_succeeded_ = false;
@@ -315,7 +320,7 @@ absl::StatusOr<std::unique_ptr<Location>> OpenS3(std::string_view url, env::File
                                                  std::function<void(const std::string&)> on_delay) {
   const std::string_view path = url.substr(std::string_view("s3://").size());
   const std::string bucket(path.substr(0, path.find('/')));
-  if (bucket.empty() || UriEncoded(bucket) != bucket) {
+  if (bucket.empty() || http::PercentEncode(bucket) != bucket) {
     return absl::InvalidArgumentError("a location in S3 is written s3://BUCKET/PREFIX");
   }
   ASSIGN_OR_RETURN(const AwsSettings aws, AwsSettings::Load(files, variable));

@@ -13,6 +13,11 @@ TEST(UrlTest, EscapesAreDecodedOnce) {
   EXPECT_EQ(PercentDecode("+%2B", true), " +");
 }
 
+TEST(UrlTest, AllButUnreservedAndKeptCharactersAreEncoded) {
+  EXPECT_EQ(PercentEncode("aZ9-._~ /%\xff"), "aZ9-._~%20%2F%25%FF");
+  EXPECT_EQ(PercentEncode("a/b+c", "/"), "a/b%2Bc");
+}
+
 TEST(UrlTest, AMalformedEscapeIsFoundOrStandsForItself) {
   for (const char* text : {"%", "a%4", "%4g", "%g4", "%-1", "%+1", "%%", "%u0041"}) {
     EXPECT_TRUE(absl::IsInvalidArgument(CheckEscapes(std::string("%41") + text))) << text;

@@ -1,0 +1,1 @@
+flotilla_test(common_curl_test DEPS flotilla::curl flotilla::tls PkgConfig::cpphttplib)
