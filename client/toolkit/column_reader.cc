@@ -3,11 +3,13 @@
 #include <spdlog/fmt/fmt.h>
 
 #include <algorithm>
+#include <functional>
 #include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_join.h"
@@ -19,13 +21,7 @@
 namespace flotilla::toolkit {
 namespace {
 
-constexpr uint64_t kMaxTitleRows = 10;
 constexpr size_t kNoColumn = std::string::npos;
-constexpr std::string_view kUsualColumnNames[] = {
-    "key",  "keys", "id",    "name",    "value",   "values",  "val",
-    "data", "text", "field", "content", "payload", "column1", "column2"};
-constexpr char kHeaderAdvice[] =
-    "pass --header if it names the columns, or --no-header if it is a record";
 
 bool IsQuoted(std::string_view field) {
   return field.size() >= 2 && field.starts_with('"') && field.ends_with('"');
@@ -55,22 +51,15 @@ bool NamesKeyAndValue(const Fields& fields) {
   return FindColumn(fields, "key") != kNoColumn && FindColumn(fields, "value") != kNoColumn;
 }
 
-// Such as "id" and "name".
-bool HasUsualNames(const Fields& fields) {
-  return std::count_if(std::begin(kUsualColumnNames), std::end(kUsualColumnNames),
-                       [&fields](std::string_view name) {
-                         return FindColumn(fields, name) != kNoColumn;
-                       }) >= 2;
-}
-
-// Such as "sku" and "price" above rows with numbers.
-bool OnlyFirstLacksDigits(const std::vector<std::string>& lines) {
-  const auto has_digit = [](const std::string& line) {
-    return line.find_first_of("0123456789") != line.npos;
+// Nothing in a file shows whether a row such as "sku,price" or "apple,red" names the columns.
+bool HasOnlyWords(const Fields& fields) {
+  const auto is_word = [](const std::string& field) {
+    return std::ranges::all_of(field, [](unsigned char c) {
+      return absl::ascii_isalpha(c) || c >= 0x80 || c == ' ' || c == '_' || c == '-';
+    });
   };
-  return lines.size() > 2 && !has_digit(lines.front()) &&
-         std::all_of(lines.begin() + 1, lines.end(),
-                     [&](const std::string& line) { return has_digit(line) || IsBlankLine(line); });
+  return std::ranges::all_of(fields, is_word) &&
+         std::ranges::count_if(fields, std::not_fn(IsBlankLine)) >= 2;
 }
 
 Fields SplitAtTabs(std::string_view line) {
@@ -132,7 +121,7 @@ class ColumnReader final : public RecordReader {
     return fields;
   }
 
-  // True: it is the header. A dump never has one, so a row that it may have written is not skipped.
+  // True: it is the header.
   absl::StatusOr<bool> TakeFirstRow(const Fields& fields) {
     if (separators_.size() > 1) {
       AddNote(
@@ -142,51 +131,42 @@ class ColumnReader final : public RecordReader {
     }
     if (options_.header == HeaderRow::kAbsent) return false;
     if (options_.header == HeaderRow::kInferred) {
-      const bool names_columns = NamesKeyAndValue(fields);
-      if (!csv_ && sample_.lines.size() == 1) {
-        if (names_columns) NoteHeaderAsRecord();
-        return false;
+      if (IsAmbiguous(fields)) {
+        return Error(
+            "it may be a header or a record: pass --header if it names the columns, or --no-header "
+            "if it is a record");
       }
-      if (names_columns ? may_be_dump_ : !may_be_dump_ && HasUsualNames(fields)) {
-        return Error(fmt::format("it may be a header or a record: {}", kHeaderAdvice));
-      }
-      if (!names_columns) {
-        if (HasUsualNames(fields) || OnlyFirstLacksDigits(sample_.lines)) NoteHeaderAsRecord();
-        return false;
-      }
-      if (!csv_) AddNote("it was read as the header; pass --no-header if it is a record");
+      if (may_be_dump_ || !NamesKeyAndValue(fields)) return false;
     }
     RETURN_IF_ERROR(TakeHeader(fields));
     return true;
   }
 
+  // A dump has no header, and escapes a first row that names the key and the value. So that row
+  // is in doubt only where the rest looks like a dump, and other words only where it does not.
+  bool IsAmbiguous(const Fields& fields) const {
+    if (sample_.lines.size() == 1) return false;
+    if (NamesKeyAndValue(fields)) return may_be_dump_;
+    return !may_be_dump_ && options_.form != ByteForm::kHex && HasOnlyWords(fields);
+  }
+
+  // True: it repeats the header, as in files that were joined.
   absl::StatusOr<bool> IsLaterHeader(const Fields& fields) {
-    if (options_.header == HeaderRow::kAbsent) return false;
+    if (options_.header == HeaderRow::kAbsent || (may_be_dump_ && header_.empty())) return false;
     if (rows_ > 2 && fields == header_) {
       AddNote("it repeats the header and was skipped");
       return true;
     }
-    const bool follows_title = !has_values_ && !NamesKeyAndValue(header_);
-    const bool is_near_top = rows_ <= kMaxTitleRows;
-    if (!NamesKeyAndValue(fields) && !(follows_title && is_near_top && HasUsualNames(fields))) {
+    // Rows without a value, such as a title, do not decide what the next row is.
+    const bool is_first = header_.empty() && !has_values_;
+    if (!NamesKeyAndValue(fields) && !(is_first && IsAmbiguous(fields))) return false;
+    if (!is_first && fields == Fields{"key", "value"}) {
+      AddNote("it looks like a header, but was read as a record");
       return false;
     }
-    if (may_be_dump_ && header_.empty()) {
-      if (!has_values_) NoteHeaderAsRecord();
-      return false;
-    }
-    if (follows_title || fields != Fields{"key", "value"}) {
-      return Error(
-          "this line is the header: delete the lines above it, or pass --no-header if all lines "
-          "are records");
-    }
-    if (fields != header_) NoteHeaderAsRecord();
-    return false;
-  }
-
-  void NoteHeaderAsRecord() {
-    AddNote(rows_ == 1 ? fmt::format("it was read as a record; {}", kHeaderAdvice)
-                       : "it looks like a header, but was read as a record");
+    return Error(
+        "it may be a header or a record: delete the lines above it, or pass --no-header if all "
+        "lines are records");
   }
 
   // Where it does not name the key or the value, they are the first of its other columns.
@@ -261,7 +241,7 @@ class ColumnReader final : public RecordReader {
   size_t key_ = 0;
   size_t value_ = 1;
   size_t ttl_ = kNoColumn;
-  bool has_values_ = false;  // False as long as the rows may be titles.
+  bool has_values_ = false;  // Whether a record with a value was read.
 };
 
 }  // namespace

@@ -247,8 +247,6 @@ std::string FormatRecord(RecordFormat format, const client::TimedPair& pair, Byt
     if (form == ByteForm::kEscaped && HasSpreadsheetQuotes(line)) {
       line = absl::StrReplaceAll(line, {{"\"", "\\x22"}});
     }
-    // A file that begins like this would be refused as compressed by bzip2.
-    if (form == ByteForm::kEscaped && line.starts_with("BZh91AY&SY")) line.replace(0, 1, "\\x42");
     line += '\n';
     return line;
   }

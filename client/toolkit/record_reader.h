@@ -10,7 +10,8 @@
 //           field is an error.
 //
 // In tsv and csv, a header may name the columns "key", "value" and "ttl_seconds", in any order.
-// Empty columns are skipped.
+// Empty columns are skipped. A first row that may be a header or a record is an error, unless
+// RecordOptions::header decides.
 //
 // Lines end as on any system (text_lines.h), and files may be UTF-16 (common/base/text_input.h).
 #ifndef FLOTILLA_CLIENT_TOOLKIT_RECORD_READER_H_

@@ -23,7 +23,7 @@ namespace {
 
 using std::string_view_literals::operator""sv;
 
-// How files begin that are no text, and what to do with them.
+// How files begin that are no text, and what to do with them. No dump can begin with any of these.
 struct Archive {
   std::string_view start;
   std::string_view advice;
@@ -34,7 +34,6 @@ constexpr std::array kArchives = {
     Archive{"\xd0\xcf\x11\xe0"sv, "it is an Excel workbook: save it as text"},
     Archive{"\x28\xb5\x2f\xfd"sv, "it is compressed by zstd: unpack it first (zstdcat)"},
     Archive{"\xfd\x37zXZ"sv, "it is compressed by xz: unpack it first (xzcat)"},
-    Archive{"BZh91AY&SY"sv, "it is compressed by bzip2: unpack it first (bzcat)"},
 };
 
 struct Mark {

@@ -156,18 +156,36 @@ TEST_F(LoadDumpTest, ExtraColumnsAndMembersAreDroppedOnlyOnDemand) {
   EXPECT_THAT(Load("d", "key,value,ttl_seconds\na,1,soon\n"), HasSubstr("must be a whole number"));
 }
 
-TEST_F(LoadDumpTest, AnUncertainHeaderIsRefusedOrNoted) {
+TEST_F(LoadDumpTest, AnAmbiguousFirstRowIsRefusedUntilAFlagDecides) {
   // A dump of these two pairs has the same bytes.
   const std::string sorted = "key\tvalue\nuser\tAnn\n";
   EXPECT_THAT(Load("d", sorted), HasSubstr("line 1: it may be a header or a record"));
   EXPECT_EQ(Load("d", sorted, {"--header"}), "user=Ann");
   EXPECT_EQ(Load("d", sorted, {"--no-header"}), "key=value user=Ann");
-  EXPECT_THAT(Load("d", "id,name\n1,Ann\n"), HasSubstr("pass --header"));
-  EXPECT_THAT(Load("d", "May\t2024\nvalue\tkey\n1\ta\n"),
-              HasSubstr("line 2: this line is the header"));
-  EXPECT_THAT(Load("d", "Report,\nid,name\n1,Ann\n"), HasSubstr("line 2: this line is the header"));
-  EXPECT_EQ(Load("d", "sku,price\na,1\nb,2\n"), "a=1 b=2 sku=price");
-  EXPECT_THAT(messages_, HasSubstr("line 1: it was read as a record; pass --header"));
+  for (const char* text : {"id,name\na,1\n", "sku,price\na,1\n", "Part name;Größe\r\na;1\r\n",
+                           "sku\tunit_price\na\t1\n", "\"sku\",\"price\"\na,1\n"}) {
+    EXPECT_THAT(Load("d", text), AllOf(HasSubstr("line 1: it may be a header or a record"),
+                                       HasSubstr("--header"), HasSubstr("--no-header")));
+    EXPECT_EQ(Load("d", text, {"--header"}), "a=1") << text;
+  }
+  EXPECT_THAT(Load("d", "pear,green\napple,red\n"), HasSubstr("--no-header"));
+  EXPECT_EQ(Load("d", "pear,green\napple,red\n", {"--no-header"}), "apple=red pear=green");
+  EXPECT_EQ(Load("d", "pear,green\n"), "pear=green");
+  EXPECT_EQ(Load("d", "user:2,Bo\nuser:1,Al\n"), "user:1=Al user:2=Bo");
+  EXPECT_EQ(messages_, "");
+  EXPECT_EQ(Load("d", "ab\tcd\n61\t62\n", {"--hex"}), "a=b \xab=\xcd");
+}
+
+TEST_F(LoadDumpTest, AHeaderBelowTheFirstRowIsRefused) {
+  for (const char* text :
+       {"May\t2024\nvalue\tkey\n1\ta\n", "May,\nkey,value\na,1\n", "May,\nsku,price\na,1\n"}) {
+    EXPECT_THAT(Load("d", text), HasSubstr("line 2: it may be a header or a record"));
+  }
+  EXPECT_EQ(Load("d", "a,1\nkey,value\n"), "a=1 key=value");
+  EXPECT_THAT(messages_, HasSubstr("line 2: it looks like a header, but was read as a record"));
+}
+
+TEST_F(LoadDumpTest, AnUncertainSeparatorIsNoted) {
   EXPECT_EQ(Load("d", "a,1;2\n"), "a=1;2");
   EXPECT_THAT(messages_, HasSubstr("sep=; selects the other"));
 }
@@ -179,6 +197,8 @@ TEST_F(LoadDumpTest, DumpsOfEarlierReleasesLoadUnderAnyName) {
     EXPECT_EQ(Load(name, "id\tname\nz\t\"a,b\"\n"), "id=name z=\"a,b\"");
     EXPECT_EQ(Load(name, "a,b\tc\\td\n"), "a,b=c\td");
     EXPECT_EQ(Load(name, "{\"key\":\"a\",\"value\":1}\t\n"), "{\"key\":\"a\",\"value\":1}=");
+    EXPECT_EQ(Load(name, "BZh91AY&SY\t1\n"), "BZh91AY&SY=1");
+    EXPECT_EQ(Load(name, "\\x42Zh91AY&SY\t1\n"), "BZh91AY&SY=1");
     EXPECT_EQ(Load(name, "Package: a\t1\n"), "Package: a=1");
     EXPECT_EQ(Load(name, "a\t1\t2\t\n", {"--literal"}), "a=1\t2\t");
   }

@@ -188,7 +188,7 @@ TEST(RecordReaderTest, AHeaderNamesTheColumns) {
   }
   EXPECT_THAT(
       Read(toolkit::RecordFormat::kCsv, "Report of May,\n,\nkey,value\na,1\n").status.ToString(),
-      HasSubstr("line 3: this line is the header"));
+      HasSubstr("line 3: it may be a header or a record"));
   EXPECT_EQ(Read(toolkit::RecordFormat::kCsv, "a,1\nkey,value\n").pairs.back(),
             (TimedPair{"key", "value"}));
 }
