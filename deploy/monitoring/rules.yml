@@ -111,13 +111,13 @@ groups:
         annotations:
           summary: "Garbage collection is {{ $value | humanizeDuration }} behind its retention{{ range query \"flotilla_pd_gc_held_back == 1\" }}, cause: {{ .Labels.cause }}{{ end }}"
       - alert: FlotillaDiskSlow
-        expr: max by (instance) (flotilla_raftlog_slow_score) >= 80 or histogram_quantile(0.99, sum by (le, instance) (rate(flotilla_raftlog_write_seconds_bucket[5m]))) > 0.5
-        for: 5m
+        expr: max by (server) (flotilla_pd_health_findings{cause="slow_disk"}) > 0
+        for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "The disk of {{ $labels.instance }} syncs the log slowly"
+          summary: "The disk of {{ $labels.server }} syncs the log slowly"
       - alert: FlotillaServerUnhealthy
-        expr: max by (server, cause) (flotilla_pd_health_findings) > 0
+        expr: max by (server, cause) (flotilla_pd_health_findings{cause!="slow_disk"}) > 0
         for: 1m
         labels: {severity: warning}
         annotations:

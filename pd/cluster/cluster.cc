@@ -42,9 +42,6 @@ absl::Status Cluster::CheckAddress(const metapb::Store& meta) const {
 void Cluster::PutStore(const metapb::Store& meta) {
   MutexLock lock(mutex_);
   const auto [it, added] = stores_.try_emplace(StoreId(meta.id()));
-  // Another release may not ping. After a mere restart the store is unreachable until it pings,
-  // because it registers before it listens.
-  if (it->second.meta.git_hash() != meta.git_hash()) it->second.last_ping.reset();
   it->second.meta = meta;
   it->second.labels = LabelsOf(it->second);
   if (!added) return;
@@ -91,8 +88,6 @@ absl::Status Cluster::OnStoreHeartbeat(const pdpb::StoreStats& stats) {
   const StoreRegions& regions = regions_.On(it->first);
   it->second.measured =
       std::exchange(it->second.reported, {regions.gained - regions.arriving, regions.given});
-  it->second.is_slow = !health_.HasSymptomsOf(it->first) &&
-                       stats.slow_score() >= (it->second.is_slow ? kRecoveredScore : kSlowScore);
   it->second.last_heartbeat = clock_->Now();
   it->second.last_heartbeat_wall_ms = clock_->WallMillis();
   return absl::OkStatus();

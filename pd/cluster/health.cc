@@ -20,6 +20,8 @@ constexpr uint64_t kOutlierFactor = 4;
 constexpr uint64_t kFailureMs = 3000;
 constexpr uint64_t kSlowLinkMs = 75;
 constexpr uint64_t kSlowSyncUs = 20'000;
+constexpr uint64_t kVerySlowSyncMs = 500;
+constexpr char kSlowDisk[] = "slow_disk";
 
 struct Measure {
   const char* cause;
@@ -45,7 +47,7 @@ constexpr Measure kMeasures[] = {
      "has not reached most of its peers for {:.0f} s"},
     {"entries_blocked", &Symptoms::blocked_ms, &Symptoms::blocked_ms, kFailureMs, true,
      "has exchanged heartbeats but no entries with most of its peers for {:.0f} s"},
-    {"slow_disk", &Symptoms::sync_us, &Symptoms::sync_us, kSlowSyncUs, false,
+    {kSlowDisk, &Symptoms::sync_us, &Symptoms::sync_us, kSlowSyncUs, false,
      "takes {:.0f} ms to sync its Raft log, while its peers take {:.1f} ms"},
     {"slow_network", &Symptoms::delay_ms, &Symptoms::delay_ms, kSlowLinkMs, false,
      "has a slow or lossy network: round trips to most of its peers are {:.1f} s late"},
@@ -125,6 +127,13 @@ std::map<uint64_t, Ailment> FindOutliers(const std::map<uint64_t, const Symptoms
   return outliers;
 }
 
+std::optional<Ailment> FindVerySlowDisk(const Symptoms& symptoms) {
+  const uint64_t sync_ms = std::max(symptoms.sync_us() / 1000, symptoms.log_stall_ms());
+  if (sync_ms < kVerySlowSyncMs) return std::nullopt;
+  return Ailment{kSlowDisk, fmt::format("takes {} ms to sync its Raft log", sync_ms),
+                 /*is_failure=*/false, /*is_slowness=*/true};
+}
+
 bool SlownessFilter::Counts(const Ailment& ailment, env::Instant now, uint64_t server,
                             uint64_t other) {
   if (!ailment.is_slowness) return true;
@@ -144,7 +153,6 @@ void HealthJudge::OnPing(const liveness::v1::PingRequest& ping) {
       it != records_.end() && it->second.started_at_ms != ping.started_at_ms()) {
     records_.erase(it);
   }
-  if (!ping.has_health()) return;
   Record& record = records_[id];
   record.started_at_ms = ping.started_at_ms();
   record.health = ping.health();
@@ -155,7 +163,7 @@ void HealthJudge::Judge(StoreMap& stores, env::Instant now, std::vector<HealthFi
   for (const auto& [id, store] : stores) {
     if (!IsInService(store)) {
       records_.erase(id);
-    } else if (now - store.last_ping.value_or(store.known_since) >= kStoreUnreachableAfter) {
+    } else if (store.MissedFor(now) >= kStoreUnreachableAfter) {
       missed_.push_back(id.value());
     }
   }
@@ -169,6 +177,7 @@ void HealthJudge::Judge(StoreMap& stores, env::Instant now, std::vector<HealthFi
     record.ailing_at = record.troubled_at = now;
   }
   MarkOutliers(stores, now, findings);
+  FindVerySlowDisks(stores, now, findings);
   FindBadLinks(stores, now, findings);
   report_.Clear();
   for (const bool failures : {true, false}) {
@@ -238,13 +247,24 @@ void HealthJudge::MarkOutliers(StoreMap& stores, env::Instant now,
   }
 }
 
+void HealthJudge::FindVerySlowDisks(const StoreMap& stores, env::Instant now,
+                                    std::vector<HealthFinding>& findings) {
+  for (const auto& [id, record] : records_) {
+    const StoreInfo& store = stores.at(id);
+    const bool is_named = store.is_outlier && record.ailing_at == now;
+    if (is_named || store.IsUnreachable(now)) continue;
+    const auto ailment = FindVerySlowDisk(record.health.symptoms());
+    if (ailment.has_value() && slowness_.Counts(*ailment, now, id.value(), id.value()))
+      findings.push_back(FindingOf(store, *ailment));
+  }
+}
+
 void HealthJudge::FindBadLinks(const StoreMap& stores, env::Instant now,
                                std::vector<HealthFinding>& findings) {
   for (const uint64_t id : missed_) {
     const StoreInfo& store = stores.at(StoreId(id));
     // After an election, stores need a few seconds to find this leader.
-    const env::Duration missed_for = now - store.last_ping.value_or(store.known_since);
-    if (!store.IsReachedByPeers(now) || missed_for < 3 * kStoreUnreachableAfter) continue;
+    if (!store.IsReachedByPeers(now) || store.MissedFor(now) < 3 * kStoreUnreachableAfter) continue;
     findings.push_back(FindingOf(
         store, {"cut_from_pd",
                 "does not reach PD's leader; other stores reach it, so it is not replaced", true}));

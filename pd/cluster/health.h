@@ -1,11 +1,12 @@
 // The one judgement of the servers' health. It compares each server with its peers, so that a load
-// or a network that slows all of them blames none. Schedulers, `flotilla status`, the console and
-// the alerts all go by its result.
+// or a network that slows all of them blames none. Schedulers, `flotilla status` and `debug
+// servers`, the console and the alerts all go by its result.
 #ifndef FLOTILLA_PD_CLUSTER_HEALTH_H_
 #define FLOTILLA_PD_CLUSTER_HEALTH_H_
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -29,6 +30,10 @@ struct Ailment {
 // Returns those that are much worse than most of the others, which are never more than a minority.
 std::map<uint64_t, Ailment> FindOutliers(
     const std::map<uint64_t, const liveness::v1::Symptoms*>& servers);
+
+// A disk that is too slow whatever those of its peers do. This alone makes no outlier, because the
+// leaders may be no better off elsewhere.
+std::optional<Ailment> FindVerySlowDisk(const liveness::v1::Symptoms& symptoms);
 
 // When all disks or links slow down, one of them shows it first. So slowness counts only once it
 // has stood out for a few seconds. Not thread-safe.
@@ -58,7 +63,6 @@ class HealthJudge {
   static constexpr int kMaxFindings = 32;
 
   void OnPing(const liveness::v1::PingRequest& ping);
-  bool HasSymptomsOf(StoreId id) const { return records_.contains(id); }
   // Sets StoreInfo::is_outlier, and makes the report. `findings` are those about PD's members.
   void Judge(StoreMap& stores, env::Instant now, std::vector<HealthFinding> findings);
 
@@ -80,6 +84,8 @@ class HealthJudge {
 
   std::map<uint64_t, Ailment> FindAilments(const StoreMap& stores, env::Instant now);
   void MarkOutliers(StoreMap& stores, env::Instant now, std::vector<HealthFinding>& findings);
+  void FindVerySlowDisks(const StoreMap& stores, env::Instant now,
+                         std::vector<HealthFinding>& findings);
   void FindBadLinks(const StoreMap& stores, env::Instant now, std::vector<HealthFinding>& findings);
 
   std::map<StoreId, Record> records_;

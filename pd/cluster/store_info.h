@@ -13,6 +13,7 @@
 #include "absl/container/btree_map.h"
 #include "common/base/ids.h"
 #include "common/env/clock.h"
+#include "common/pdclient/region_health.h"
 #include "flotilla/steering.pb.h"
 #include "tikv/metapb.pb.h"
 #include "tikv/pdpb.pb.h"
@@ -21,20 +22,13 @@ namespace flotilla::pd {
 
 // A store without a heartbeat for this long gets no new replicas and no leaders.
 inline constexpr env::Duration kStoreDisconnectedAfter = std::chrono::seconds(20);
-// Stores ping PD twice a second. If a ping is overdue, PD starts no operator of its own toward the
-// store: that is about when the leaders of a failed store are replaced, which makes it look idle.
+// If a ping is overdue, PD starts no operator of its own toward the store: that is about when the
+// leaders of a failed store are replaced, which makes it look idle. After kStoreUnreachableAfter,
+// PD also refuses administrators' operators, and cancels transfers of leaders.
 inline constexpr env::Duration kPingOverdueAfter = std::chrono::milliseconds(1100);
-// After this time PD also refuses administrators' operators, and cancels transfers of leaders.
-inline constexpr env::Duration kStoreUnreachableAfter = std::chrono::seconds(2);
 // By default, a store without a heartbeat for this long is considered lost: its replicas are
 // recreated elsewhere.
 inline constexpr env::Duration kStoreDownAfter = std::chrono::minutes(30);
-
-// Slow score, 1 (healthy) to 100, as the store reports it; from here on it is too slow to lead ...
-inline constexpr uint64_t kSlowScore = 80;
-// ... until its score is back at this value: without its leaders it recovers, and would get them
-// back only to be slow once more.
-inline constexpr uint64_t kRecoveredScore = 10;
 
 using Labels = absl::btree_map<std::string, std::string>;
 
@@ -90,7 +84,7 @@ struct StoreInfo {
   // Received in this leadership; none until the store's first heartbeat.
   std::optional<env::Instant> last_heartbeat;
   int64_t last_heartbeat_wall_ms = 0;
-  // None until the store's first ping in this leadership. Stores before release 0.3.0 send none.
+  // None until the store's first ping in this leadership.
   std::optional<env::Instant> last_ping;
   // When this leadership began to know the store: silence is counted from here at the earliest.
   env::Instant known_since;
@@ -99,8 +93,6 @@ struct StoreInfo {
   uint64_t purged_version = 0;
   // The last one that it reported (store_registry.proto); 0: none yet.
   uint64_t safe_ts = 0;
-  // Too slow to lead, by this and former heartbeats. Only for a store that reports no symptoms.
-  bool is_slow = false;
   // It must not lead, because it is or was much worse than its peers (health.h).
   bool is_outlier = false;
   // When another store last reached it while PD missed its pings.
@@ -122,9 +114,11 @@ struct StoreInfo {
   // As shown to users: no heartbeat for long. Right after PD's leader changed a store that has not
   // reported yet is as it was before; it gets no replicas and leaders until it does.
   bool IsDisconnected(env::Instant now) const { return SilentFor(now) >= kStoreDisconnectedAfter; }
-  // Zero if it does not ping: then only its heartbeats count.
+  // Zero before its first ping, because stores need a few seconds to find a new leader of PD.
   env::Duration PingAge(env::Instant now) const { return now - last_ping.value_or(now); }
   bool IsUnreachable(env::Instant now) const { return PingAge(now) >= kStoreUnreachableAfter; }
+  // Unlike PingAge, this also counts the time before its first ping.
+  env::Duration MissedFor(env::Instant now) const { return now - last_ping.value_or(known_since); }
   bool IsReachedByPeers(env::Instant now) const {
     return reached_by_peer.has_value() && now - *reached_by_peer < kStoreUnreachableAfter;
   }

@@ -10,7 +10,7 @@
 #include "absl/container/flat_hash_set.h"
 #include "absl/strings/ascii.h"
 #include "common/backup/fence.h"
-#include "common/pdclient/majority.h"
+#include "common/pdclient/region_health.h"
 #include "pd/http/forms.h"
 
 namespace flotilla::pd {
@@ -66,15 +66,19 @@ struct RegionProblems {
   size_t restoring = 0;
 };
 
-void Judge(const absl::flat_hash_set<uint64_t>& alive, const PlacementRules& rules,
+void Count(const absl::flat_hash_set<uint64_t>& running, const PlacementRules& rules,
            const RegionInfo& region, RegionProblems& problems) {
-  size_t voters = 0;
-  for (const metapb::Peer& peer : region.meta.peers()) voters += peer.role() != metapb::Learner;
-  problems.leaderless += !region.HasLeader() || !alive.contains(region.leader.store_id());
-  problems.without_majority += !HasMajority(
-      region.meta, [&](const metapb::Peer& peer) { return alive.contains(peer.store_id()); });
-  problems.thin += voters < VotersOf(rules.At(region.start()));
-  problems.catching_up += !region.down_peers.empty() || !region.pending_peers.empty();
+  using enum RegionHealth::Service;
+  const RegionHealth health = JudgeRegion(
+      {.meta = region.meta,
+       .leader_store = region.leader.store_id(),
+       .lagging_replicas = std::ssize(region.down_peers) + std::ssize(region.pending_peers),
+       .wanted_voters = static_cast<int64_t>(VotersOf(rules.At(region.start())))},
+      running);
+  problems.leaderless += health.service == kLeaderUnknown || health.service == kLeaderDown;
+  problems.without_majority += health.service == kNoMajority;
+  problems.thin += health.has_too_few_replicas;
+  problems.catching_up += health.has_lagging_replica;
   problems.restoring +=
       backup::IsFenced(region.meta) && !backup::IsOfMirror(backup::FenceOf(region.meta).phase());
 }
@@ -82,17 +86,18 @@ void Judge(const absl::flat_hash_set<uint64_t>& alive, const PlacementRules& rul
 void DescribeRegions(const LeaderState& state, metrics::Samples& samples) {
   const std::shared_ptr<const Directives> directives = state.directives.Get();
   RegionProblems problems;
-  absl::flat_hash_set<uint64_t> alive;
+  absl::flat_hash_set<uint64_t> running;
   state.cluster.WithView([&](const ClusterView& view) {
     for (const auto& [id, store] : view.stores) {
-      if (store.IsAlive(view.now)) alive.insert(id.value());
+      if (!IsStoreDown(store.MissedFor(view.now), store.IsReachedByPeers(view.now)))
+        running.insert(id.value());
     }
   });
   for (RegionId last;;) {
     std::vector<RegionPtr> batch;
     state.cluster.WithView(
         [&](const ClusterView& view) { batch = view.regions.NextById(last, kRegionsAtOnce); });
-    for (const RegionPtr& region : batch) Judge(alive, directives->rules, *region, problems);
+    for (const RegionPtr& region : batch) Count(running, directives->rules, *region, problems);
     if (batch.size() < kRegionsAtOnce) break;
     last = batch.back()->id();
   }

@@ -162,6 +162,12 @@ std::vector<HealthFinding> Replica::JudgeMembers() {
     if (!member.has_value()) continue;
     findings.push_back(ailment.Of("PD member " + member->name, member->address));
   }
+  for (const auto& [id, symptoms] : servers) {
+    const std::optional<Ailment> disk = FindVerySlowDisk(*symptoms);
+    if (!disk.has_value() || !slowness_.Counts(*disk, now, id, id)) continue;
+    if (const std::optional<Member> member = members_.Find(PeerId(id)))
+      findings.push_back(disk->Of("PD member " + member->name, member->address));
+  }
   if (!outliers.contains(self) || now < next_hand_over_) return findings;
   next_hand_over_ = now + kHandOverInterval;
   LOG_WARN("PD leader: handing over, because this member {}", outliers.at(self).text);

@@ -45,10 +45,14 @@ class BundleTest(unittest.TestCase):
         await_that("the key is hot", lambda: json.loads(cluster.run("--json", "status", code=None).stdout)["hot_keys"], 120)
         await_that("it is only read", lambda: "whose load is 100% reads" in cluster.run("status", code=None).stdout, 120)
 
+        finding = rf"store {slow_id} at \S+ takes \d+ ms to sync its Raft log"
+        await_that("PD finds the slow disk", lambda: re.search(finding, cluster.run("status", code=None).stdout), 120)
+        self.assertRegex(cluster.run("debug", "servers").stdout, finding)
+
         files = bundle(cluster, "--profile", "2s")
-        self.assertRegex(files["summary.txt"].decode(),
-                         rf"(?s)the key \S*{MARKER}/.* is hot.*Store \d+ leads that region.*"
-                         rf"the disk of store {slow_id} is slow[^\n]*`flotilla store weight {slow_id} --leaders 0`")
+        self.assertRegex(files["summary.txt"].decode(), rf"(?s){finding}.*the key \S*{MARKER}/.* is hot.*Store \d+ leads that region")
+        self.assertIn(f'flotilla_pd_health_findings{{server="store {slow_id}",cause="slow_disk"}} 1',
+                      files["servers/pd-member-pd-1/metrics.txt"].decode())
         for name in "status", "stores", "members", "options", "regions", "operators", "operator-history", "rules", "gc":
             json.loads(files[f"cluster/{name}.json"])
         for server in "pd-member-pd-1", f"store-{slow_id}":

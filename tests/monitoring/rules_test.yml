@@ -27,7 +27,9 @@ tests:
       - {series: 'flotilla_disk_level{instance="s1"}', values: 0x120}
       - {series: 'flotilla_disk_available_bytes{instance="s1"}', values: 50x120}
       - {series: 'flotilla_disk_capacity_bytes{instance="s1"}', values: 100x120}
-      - {series: 'flotilla_raftlog_slow_score{instance="s1"}', values: 1x120}
+      # Only PD judges disks, and a finding must last.
+      - {series: 'flotilla_raftlog_slow_score{instance="s1"}', values: 100x120}
+      - {series: 'flotilla_pd_health_findings{server="store 1",cause="slow_disk"}', values: 0x10 1 0x108}
       - {series: 'flotilla_scrub_age_seconds{instance="s1"}', values: 1000000x120}
       - {series: 'flotilla_scrub_interval_seconds{instance="s1"}', values: 604800x120}
       - {series: 'flotilla_scrub_age_seconds{instance="s2"}', values: 1296000x120}
@@ -70,16 +72,13 @@ tests:
       - {series: 'flotilla_disk_level{instance="s2"}', values: 0x120}
       - {series: 'flotilla_disk_available_bytes{instance="s2"}', values: 5368709120x120}
       - {series: 'flotilla_disk_capacity_bytes{instance="s2"}', values: 107374182400x120}
-      - {series: 'flotilla_raftlog_slow_score{instance="s1"}', values: 100x120}
       - {series: 'flotilla_pd_health_findings{server="store 1",cause="slow_disk"}', values: 1x120}
+      - {series: 'flotilla_pd_health_findings{server="store 2",cause="cut_off"}', values: 1x120}
       - {series: 'flotilla_scrub_age_seconds{instance="s1"}', values: 1296000x120}
       - {series: 'flotilla_scrub_interval_seconds{instance="s1"}', values: 604800x120}
       - {series: 'flotilla_pd_gc_lag_seconds{instance="pd1"}', values: 7200x120}
       - {series: 'flotilla_pd_gc_held_back{instance="pd1",cause="barrier"}', values: 1x120}
       - {series: 'flotilla_pd_gc_held_back{instance="pd1",cause="locks"}', values: 0x120}
-      - {series: 'flotilla_raftlog_write_seconds_bucket{instance="s2",le="0.8"}', values: 0x120}
-      - {series: 'flotilla_raftlog_write_seconds_bucket{instance="s2",le="1.6"}', values: 0+60x120}
-      - {series: 'flotilla_raftlog_write_seconds_bucket{instance="s2",le="+Inf"}', values: 0+60x120}
       - {series: 'flotilla_engine_stall_seconds_total{instance="s1",engine="data"}', values: 0+30x120}
       - {series: 'flotilla_store_writes_refused_total{instance="s1"}', values: 0+600x120}
       - {series: 'flotilla_rpc_duration_seconds_bucket{instance="s1",server="store",method="tikvpb.Tikv/RawPut",le="2"}', values: 0x120}
@@ -182,15 +181,13 @@ tests:
       - alertname: FlotillaServerUnhealthy
         eval_time: 2h
         exp_alerts:
-          - exp_labels: {server: store 1, cause: slow_disk, severity: warning}
-            exp_annotations: {summary: "PD finds store 1 worse than its peers: slow_disk"}
+          - exp_labels: {server: store 2, cause: cut_off, severity: warning}
+            exp_annotations: {summary: "PD finds store 2 worse than its peers: cut_off"}
       - alertname: FlotillaDiskSlow
         eval_time: 2h
         exp_alerts:
-          - exp_labels: {instance: s1, severity: warning}
-            exp_annotations: {summary: "The disk of s1 syncs the log slowly"}
-          - exp_labels: {instance: s2, severity: warning}
-            exp_annotations: {summary: "The disk of s2 syncs the log slowly"}
+          - exp_labels: {server: store 1, severity: warning}
+            exp_annotations: {summary: "The disk of store 1 syncs the log slowly"}
       - alertname: FlotillaScrubOverdue
         eval_time: 2h
         exp_alerts:

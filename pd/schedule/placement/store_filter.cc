@@ -98,7 +98,6 @@ std::string_view WhyNoLeader(const ScheduleView& view, const StoreInfo& store) {
   if (const std::string_view why = WhyNothing(view, store); !why.empty()) return why;
   // For a replica it is still better than none.
   if (store.is_outlier) return "an outlier in health";
-  if (store.is_slow) return "slow";
   return store.settings.leader_weight <= 0 ? "of weight 0" : "";
 }
 

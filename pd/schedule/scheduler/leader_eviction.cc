@@ -13,32 +13,23 @@ namespace {
 constexpr size_t kRegionsTried = 64;
 constexpr std::string_view kFull = "full";
 
-// Empty: it may keep its leaders. `slow_count`: how many of the stores that are alive are slow.
-std::string_view WhyEvicted(const StoreInfo& store, size_t slow_count, size_t store_count) {
+// Empty: it may keep its leaders.
+std::string_view WhyEvicted(const StoreInfo& store) {
   if (store.IsTombstone() || store.meta.physically_destroyed()) return "";
   if (store.stats.is_stopping()) return "stopping";
   if (store.IsRemoving()) return "being removed";
   if (store.settings.leader_weight <= 0) return "of leader weight 0";
   if (store.is_outlier) return "an outlier in health";
-  // If many stores are slow, the cause lies elsewhere.
-  if (store.is_slow && slow_count * 3 <= store_count) return "slow";
   return store.IsFull() ? kFull : "";
 }
 
 }  // namespace
 
 Decision EvictLeaders(const ScheduleView& view, env::Random& random) {
-  size_t alive = 0;
-  size_t slow = 0;
-  for (const auto& [id, store] : view.cluster.stores) {
-    if (!store.IsAlive(view.now())) continue;
-    ++alive;
-    slow += store.is_slow;
-  }
   std::string stuck;
   for (const auto& [id, store] : view.cluster.stores) {
     const RegionSet& led = view.cluster.regions.On(id).led;
-    const std::string_view why = WhyEvicted(store, slow, alive);
+    const std::string_view why = WhyEvicted(store);
     if (why.empty() || led.size() == 0) continue;
     if (!view.HasTransferRoom(id)) {
       stuck = absl::StrCat("the limit of concurrent leader transfers is reached for store ",

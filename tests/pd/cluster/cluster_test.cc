@@ -199,21 +199,5 @@ TEST_F(ClusterTest, WhatWasNotDeletedIsTriedAgain) {
   EXPECT_TRUE(cluster_.PutRegion(split)->must_save);
 }
 
-TEST_F(ClusterTest, ASlowStoreIsSlowUntilItHasRecovered) {
-  cluster_.PutStore(Store(1, "a:1"));
-  const auto is_slow_at = [this](uint64_t score) {
-    pdpb::StoreStats stats;
-    stats.set_store_id(1);
-    stats.set_slow_score(score);
-    EXPECT_TRUE(cluster_.OnStoreHeartbeat(stats).ok());
-    return cluster_.GetStore(StoreId(1))->is_slow;
-  };
-  EXPECT_FALSE(is_slow_at(79));
-  EXPECT_TRUE(is_slow_at(80));
-  EXPECT_TRUE(is_slow_at(10));
-  EXPECT_FALSE(is_slow_at(9));
-  EXPECT_FALSE(is_slow_at(79));
-}
-
 }  // namespace
 }  // namespace flotilla::pd

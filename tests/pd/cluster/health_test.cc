@@ -76,6 +76,27 @@ TEST_F(HealthTest, ADiskIsSlowOnlyBesideFasterOnes) {
   EXPECT_THAT(Outliers(), ElementsAre(1));
 }
 
+TEST_F(HealthTest, VerySlowDisksAreNamedEvenIfAllAreAndKeepTheirLeaders) {
+  AddStores(3);
+  Of(1).set_sync_us(499'000);
+  Of(2).set_sync_us(500'000);
+  Of(3).set_log_stall_ms(600);
+  Of(3).set_sync_us(300'000);
+  Pass(SlownessFilter::kSeconds);
+  EXPECT_THAT(Findings(), IsEmpty());
+  Pass(1);
+  EXPECT_THAT(Findings(), ElementsAre("store 2 slow_disk", "store 3 slow_disk"));
+  EXPECT_THAT(Outliers(), IsEmpty());
+}
+
+TEST_F(HealthTest, AVerySlowDiskThatIsAnOutlierIsNamedOnce) {
+  AddStores(3);
+  Of(1).set_sync_us(900'000);
+  Pass(SlownessFilter::kSeconds + 1);
+  EXPECT_THAT(Findings(), ElementsAre("store 1 slow_disk"));
+  EXPECT_THAT(Outliers(), ElementsAre(1));
+}
+
 TEST_F(HealthTest, TheFirstToShowACommonSlownessIsNotBlamed) {
   AddStores(3);
   for (const uint64_t id : {1, 2, 3}) {

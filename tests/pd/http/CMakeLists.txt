@@ -1,1 +1,1 @@
-flotilla_test(pd_http_test DEPS flotilla::pd_http flotilla::memory flotilla::pd_api PkgConfig::cpphttplib)
+flotilla_test(pd_http_test DEPS flotilla::pd_http flotilla::memory flotilla::pd_api flotilla::toolkit PkgConfig::cpphttplib)

@@ -64,7 +64,7 @@ class ScheduleWorld {
   // It answers nobody any more; its replicas are down.
   void Kill(uint64_t id) { beating_.erase(id); }
 
-  // From now on the stores that run also ping, as those of release 0.3.0 do.
+  // From now on the stores that run also ping.
   void StartPings() { pings_ = true; }
   void Revive(uint64_t id) { beating_.insert(id); }
   // What a failed store's followers do, a second or two after it has failed.

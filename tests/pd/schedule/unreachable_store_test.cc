@@ -83,7 +83,7 @@ TEST_F(UnreachableStoreTest, ATransferIsCancelledAndThenRefused) {
   }
 }
 
-TEST(StorePingTest, OnlyAStoreThatHasPingedWithItsReleaseIsExpectedTo) {
+TEST(StorePingTest, ARestartedStoreIsUnreachableUntilItPings) {
   ClusterBuilder builder(2);
   const auto why_not = [&builder](uint64_t store) {
     std::string why;
@@ -99,8 +99,10 @@ TEST(StorePingTest, OnlyAStoreThatHasPingedWithItsReleaseIsExpectedTo) {
   restarted.set_start_timestamp(99);
   builder.cluster.PutStore(restarted);
   EXPECT_EQ(why_not(1), "unreachable");
-  restarted.set_git_hash("0.2.0");
+  restarted.set_git_hash("9.10.0");
   builder.cluster.PutStore(restarted);
+  EXPECT_EQ(why_not(1), "unreachable") << "also after an upgrade";
+  builder.cluster.OnPing(StoreId(1));
   EXPECT_EQ(why_not(1), "");
 }
 

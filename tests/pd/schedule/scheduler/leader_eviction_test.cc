@@ -6,36 +6,6 @@
 namespace flotilla::pd {
 namespace {
 
-TEST(LeaderEvictionTest, WhenManyAreSlowItIsNotTheStores) {
-  ClusterBuilder built(6);
-  const auto is_slow = [&built](uint64_t id) {
-    pdpb::StoreStats stats;
-    stats.set_store_id(id);
-    stats.set_slow_score(kSlowScore);
-    EXPECT_TRUE(built.cluster.OnStoreHeartbeat(stats).ok());
-  };
-  built.Put(MakeRegion(1, "", "", {1, 2, 3}));
-  env::Random random(1);
-  const auto decide = [&] {
-    Decision decision;
-    built.Look([&](const ScheduleView& view) { decision = EvictLeaders(view, random); });
-    return decision;
-  };
-  EXPECT_TRUE(decide().operators.empty());
-  is_slow(1);
-  ASSERT_EQ(decide().operators.size(), 1u);
-  EXPECT_EQ(decide().operators[0].reason, "store 1 is slow");
-  is_slow(2);
-  EXPECT_EQ(decide().operators.size(), 1u) << "two of six";
-  // Stores of the past say nothing of the present.
-  for (const uint64_t id : {4, 5, 6}) {
-    metapb::Store buried = MakeStore(id);
-    buried.set_state(metapb::Tombstone);
-    built.cluster.PutStore(buried);
-  }
-  EXPECT_TRUE(decide().operators.empty()) << "two of three";
-}
-
 TEST(LeaderEvictionTest, AFullStoreLeadsNothingThatOneWithRoomMayLead) {
   ClusterBuilder built(3);
   const auto report = [&built](uint64_t id, uint64_t available) {
