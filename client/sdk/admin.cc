@@ -248,10 +248,6 @@ absl::StatusOr<metapb::Store> Admin::StoreById(StoreId id) {
   return WaitForPd<metapb::Store>(pd_, &PdClient::GetStore, id);
 }
 
-absl::StatusOr<pdpb::StoreStats> Admin::StatsOf(StoreId id) {
-  return WaitForPd<pdpb::StoreStats>(pd_, &PdClient::GetStoreStats, id);
-}
-
 absl::StatusOr<uint64_t> Admin::DeclareLost(StoreId id) {
   return WaitForPd<uint64_t>(pd_, &PdClient::DeclareLost, id);
 }

@@ -65,8 +65,6 @@ class Admin {
   // With tombstones.
   absl::StatusOr<std::vector<metapb::Store>> AllStores();
   absl::StatusOr<metapb::Store> StoreById(StoreId id);
-  // The store's last heartbeat to PD.
-  absl::StatusOr<pdpb::StoreStats> StatsOf(StoreId id);
   // Declares the store permanently lost; returns the number of replicas that PD recreates.
   absl::StatusOr<uint64_t> DeclareLost(StoreId id);
   // Declares all of these stores lost, even if regions lose their majority with them. Unknown: one

@@ -8,7 +8,7 @@ namespace flotilla::toolkit {
 void OutageWatch::OnLoad(uint64_t store,
                          const absl::StatusOr<inspection::v1::GetLoadResponse>& load) {
   reports_.erase(store);
-  if (!load.ok() || !load->has_leaderless()) return;
+  if (!load.ok()) return;
   reports_[store].insert(load->leaderless().ids().begin(), load->leaderless().ids().end());
 }
 
@@ -74,7 +74,8 @@ Outage FindOutage(const ClusterState& state, const KeySpaces& spaces) {
   std::vector<KeyRange> runs;
   for (const pdpb::Region& one : state.regions) {
     const metapb::Region& region = one.region();
-    const bool has_quorum = HasQuorum(region, running);
+    const bool has_quorum =
+        HealthOf(state, one, running).service != RegionHealth::Service::kNoMajority;
     if (has_quorum && !state.leaderless.contains(region.id())) continue;
     (has_quorum ? outage.no_leader : outage.no_quorum).push_back(region.id());
     for (const metapb::Peer& peer : region.peers()) {

@@ -36,7 +36,7 @@ class OutageWatch {
  private:
   bool LacksLeader(const pdpb::Region& region, const std::set<uint64_t>& running) const;
 
-  // By store: the regions of which it knows no leader. Only stores that report them.
+  // By store: the regions of which it knows no leader. Only stores that have answered.
   std::map<uint64_t, std::set<uint64_t>> reports_;
   // By store, and by region.
   std::map<uint64_t, env::Instant> failing_since_;

@@ -3,6 +3,7 @@
 #include <spdlog/fmt/fmt.h>
 
 #include <algorithm>
+#include <chrono>
 #include <map>
 #include <set>
 
@@ -22,9 +23,6 @@ using Kind = Problem::Kind;
 
 // Stores send a heartbeat to PD every few seconds; several missed ones indicate a fault.
 constexpr int64_t kSilenceMs = 20'000;
-// Stores ping PD twice a second; those before release 0.3.0 only send a heartbeat every 10 s.
-constexpr int64_t kLongestPingAgeMs = 2'000;
-constexpr int64_t kLongestHeartbeatAgeMs = 12'000;
 // A message that was sent just before a store failed may reach PD after a check has failed.
 constexpr int64_t kLongestTransitMs = 500;
 constexpr size_t kMaxRegionsNamed = 5;
@@ -94,12 +92,6 @@ size_t CountLasting(const ClusterState& state) {
   }));
 }
 
-// Voters that the placement rules require. PD 0.1.0 omits this: then the current number.
-size_t WantedVoters(const ClusterState& state, uint64_t region_id) {
-  const auto it = state.figures.find(region_id);
-  return it == state.figures.end() ? 0 : it->second.wanted_voters();
-}
-
 void FindStoreProblems(const ClusterState& state, std::vector<Problem>& problems) {
   if (state.stores.empty()) problems.push_back({Kind::kNoStore, "no store has joined the cluster"});
   std::set<std::string> versions;
@@ -158,25 +150,21 @@ void FindRegionProblems(const ClusterState& state, std::vector<Problem>& problem
   RegionComplaint no_majority(Kind::kNoMajority, "without a reachable majority of replicas");
   RegionComplaint none_elected(Kind::kNoLeaderElected, "whose replicas cannot elect a leader");
   RegionComplaint catching_up(Kind::kReplicaBehind, "with a replica that is down or catching up");
-  const size_t stores = CountLasting(state);
+  const auto stores = static_cast<int64_t>(CountLasting(state));
   for (const pdpb::Region& region : state.regions) {
+    using enum RegionHealth::Service;
     const uint64_t id = region.region().id();
-    size_t voters = 0;
-    for (const metapb::Peer& peer : region.region().peers()) {
-      if (peer.role() != metapb::PeerRole::Learner) ++voters;
-    }
-    if (!HasQuorum(region.region(), serving)) {
+    const RegionHealth health = HealthOf(state, region, serving);
+    if (health.service == kNoMajority) {
       no_majority.Add(id);
     } else if (state.leaderless.contains(id)) {
       none_elected.Add(id);
-    } else if (region.leader().id() == 0) {
-      leaderless.Add(id);
-    } else if (!serving.contains(region.leader().store_id())) {
-      dead_leader.Add(id);
+    } else if (health.service != kServes) {
+      (health.service == kLeaderDown ? dead_leader : leaderless).Add(id);
     }
-    // A shortage of stores is reported for the cluster, not for each region.
-    if (voters < std::min(WantedVoters(state, id), stores)) thin.Add(id);
-    if (region.down_peers_size() + region.pending_peers_size() > 0) catching_up.Add(id);
+    // If every store has a voter, the shortage of stores is reported instead of each region.
+    if (health.has_too_few_replicas && CountVoters(region.region()) < stores) thin.Add(id);
+    if (health.has_lagging_replica) catching_up.Add(id);
   }
   for (const RegionComplaint* complaint :
        {&leaderless, &dead_leader, &thin, &no_majority, &none_elected, &catching_up}) {
@@ -287,14 +275,13 @@ void FindGaps(const ClusterState& state, std::vector<Problem>& problems) {
 }  // namespace
 
 bool StoreState::IsReachedOnlyByPd() const {
-  const bool pings = detail.has_ping_age_ms();
-  const int64_t heard_ms = pings ? detail.ping_age_ms() : silent_ms;
-  return !health.ok() && heard_ms >= 0 && heard_ms + kLongestTransitMs <= failing_ms &&
-         heard_ms < (pings ? kLongestPingAgeMs : kLongestHeartbeatAgeMs);
+  return !health.ok() && !IsDown() && detail.ping_age_ms() + kLongestTransitMs <= failing_ms;
 }
 
 bool StoreState::IsDown() const {
-  return SeemsDown() && (!detail.has_ping_age_ms() || detail.ping_age_ms() >= kLongestPingAgeMs);
+  std::optional<env::Duration> ping_age;
+  if (detail.has_ping_age_ms()) ping_age = std::chrono::milliseconds(detail.ping_age_ms());
+  return IsStoreDown(ping_age, health.ok());
 }
 
 std::vector<ListedServer> ServersInService(const ClusterState& state) {
@@ -323,12 +310,23 @@ bool HasQuorum(const metapb::Region& region, const std::set<uint64_t>& stores) {
                      [&](const metapb::Peer& peer) { return stores.contains(peer.store_id()); });
 }
 
+RegionHealth HealthOf(const ClusterState& state, const pdpb::Region& region,
+                      const std::set<uint64_t>& running) {
+  const auto figures = state.figures.find(region.region().id());
+  return JudgeRegion(
+      {.meta = region.region(),
+       .leader_store = region.leader().store_id(),
+       .lagging_replicas = region.down_peers_size() + region.pending_peers_size(),
+       .wanted_voters = figures == state.figures.end() ? 0 : figures->second.wanted_voters()},
+      running);
+}
+
 std::string VersionText(std::string_view release, std::string_view protocol) {
   if (release.empty()) return fmt::format("(protocol {})", protocol);
   return fmt::format("{} (protocol {})", release, protocol);
 }
 
-std::string ReleaseOf(const metapb::Store& store) { return ReleaseText(store.git_hash()); }
+std::string ReleaseOf(const metapb::Store& store) { return store.git_hash(); }
 
 std::string StateText(const StoreState& store) {
   return fmt::format("{}{}", LifeText(store),

@@ -16,6 +16,7 @@
 #include "client/sdk/session.h"
 #include "client/toolkit/json.h"
 #include "client/toolkit/region_facts.h"
+#include "common/pdclient/region_health.h"
 #include "flotilla/backup_jobs.pb.h"
 #include "flotilla/steering.pb.h"
 #include "tikv/metapb.pb.h"
@@ -32,7 +33,7 @@ struct HotKey {
   double bytes_per_second = 0;
 };
 
-// The busiest first. None from a PD that is older than these reports.
+// The busiest first.
 absl::StatusOr<std::vector<HotKey>> LoadHotKeys(client::Admin& admin);
 // A sentence, with the remedy.
 std::string Describe(const HotKey& key);
@@ -40,7 +41,7 @@ Json HotKeysToJson(const std::vector<HotKey>& keys);
 
 // A sentence for each keyspace that has reached its size, or nearly. None if PD reports no usage.
 std::vector<std::string> LoadQuotaNotes(client::Admin& admin);
-// A sentence for each credential that needs attention. None from a PD before release 0.5.0.
+// A sentence for each credential that needs attention.
 std::vector<std::string> LoadCredentialNotes(client::Admin& admin);
 
 struct MemberState {
@@ -77,7 +78,6 @@ struct StoreState {
   int64_t failing_ms = 0;
   uint64_t peers = 0;
   uint64_t leaders = 0;
-  // Empty if an older PD does not report it.
   steering::v1::StoreDetail detail;
 };
 
@@ -90,10 +90,9 @@ struct ClusterState {
 
   uint64_t cluster_id = 0;
   // The release whose log entries and formats are in use.
-  std::string version = "0.1.0";
+  std::string version;
   // It stays below what all servers run, because an option says so.
   bool is_version_held = false;
-  bool is_version_rising = false;
   // What holds garbage collection back for longer than usual.
   std::vector<std::string> gc_notes;
   std::vector<std::string> credential_notes;
@@ -101,9 +100,8 @@ struct ClusterState {
   std::vector<std::string> encryption_notes;
   // The proxies through which this host reaches servers, by the addresses of those.
   std::map<std::string, std::string> detours;
-  // None: PD is older than release 0.3.0.
+  // None: PD was not asked for them, or has not answered.
   std::optional<backup::v1::GetJobsResponse> backups;
-  // Empty if PD is older than release 0.5.0.
   liveness::v1::HealthReport health;
   std::vector<MemberState> members;
   std::vector<StoreState> stores;
@@ -131,14 +129,16 @@ std::set<uint64_t> RunningStores(const ClusterState& state);
 // Do these stores hold a majority of the voters? During a change of members: of the old and the
 // new.
 bool HasQuorum(const metapb::Region& region, const std::set<uint64_t>& stores);
+// `running` is the result of RunningStores.
+RegionHealth HealthOf(const ClusterState& state, const pdpb::Region& region,
+                      const std::set<uint64_t>& running);
 
 // Asks PD alone: all processes count as healthy.
-absl::StatusOr<ClusterState> LoadClusterState(client::Admin& admin, int64_t now_wall_ms,
-                                              const RegionScope& scope = {});
+absl::StatusOr<ClusterState> LoadClusterState(client::Admin& admin, const RegionScope& scope = {});
 // The part of LoadClusterState whose cost does not depend on the number of regions.
-absl::StatusOr<ClusterState> LoadServers(client::Admin& admin, int64_t now_wall_ms);
+absl::StatusOr<ClusterState> LoadServers(client::Admin& admin);
 // Asks PD, and each process whether it serves. An error only when PD cannot be asked at all.
-absl::StatusOr<ClusterState> CollectClusterState(client::Session& session, int64_t now_wall_ms,
+absl::StatusOr<ClusterState> CollectClusterState(client::Session& session,
                                                  const RegionScope& scope = {});
 
 struct Problem {
@@ -194,9 +194,9 @@ std::vector<std::string> FindNotes(const ClusterState& state);
 
 // "up", "up, cordoned", "unreachable", "disconnected", "down", "leaving" ...
 std::string StateText(const StoreState& store);
-// "0.1.0 (protocol 8.5.0)".
+// "0.6.0 (protocol 8.5.0)".
 std::string VersionText(std::string_view release, std::string_view protocol);
-// Returns the Flotilla release that the store runs.
+// Returns the Flotilla release that the store runs; empty: not known.
 std::string ReleaseOf(const metapb::Store& store);
 // "serving", or what is wrong.
 std::string HealthText(const absl::Status& health);
@@ -206,11 +206,8 @@ Json StoresToJson(const ClusterState& state);
 // Which releases of Flotilla the servers run, and the cluster's version: the release whose log
 // entries and formats are in use (cluster_notes.cc, pd/meta/cluster_version.h).
 
-// Also for a PD member or a store that does not report its release.
-std::string ReleaseText(std::string_view reported);
-
-// Fills in the releases of PD's members and the cluster's version; a PD of release 0.1.0 reports
-// neither. The stores are already filled in.
+// Fills in the releases of PD's members and the cluster's version. The stores are already filled
+// in.
 absl::Status LoadReleases(client::Admin& admin, ClusterState& state);
 
 // A sentence for each label, such as host or zone, whose value all replicas of some regions share.

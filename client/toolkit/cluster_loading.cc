@@ -7,7 +7,6 @@
 #include "client/toolkit/cluster_health.h"
 #include "client/toolkit/encryption_report.h"
 #include "client/toolkit/gc_notes.h"
-#include "common/base/release.h"
 #include "common/base/status_macros.h"
 #include "common/pdclient/leader_finder.h"
 #include "common/pdclient/waiter.h"
@@ -89,10 +88,8 @@ absl::Status LoadRest(client::Admin& admin, const RegionScope& scope, ClusterSta
   ASSIGN_OR_RETURN(state.hot_keys, LoadHotKeys(admin));
   uint64_t replicas = 0;
   for (const StoreState& store : state.stores) replicas += store.detail.peers();
-  const std::optional<Release> version = Release::Parse(state.version);
-  const bool is_offered = version.has_value() && version->Has(features::kRegionSummaries);
-  RETURN_IF_ERROR(is_offered && replicas > scope.max_replicas ? LoadSummary(admin, scope, state)
-                                                              : LoadAllRegions(admin, state));
+  RETURN_IF_ERROR(replicas > scope.max_replicas ? LoadSummary(admin, scope, state)
+                                                : LoadAllRegions(admin, state));
   ASSIGN_OR_RETURN(state.checks, LoadChecks(admin));
   state.gc_notes = LoadGcNotes(admin);
   state.quota_notes = LoadQuotaNotes(admin);
@@ -103,7 +100,7 @@ absl::Status LoadRest(client::Admin& admin, const RegionScope& scope, ClusterSta
 
 }  // namespace
 
-absl::StatusOr<ClusterState> LoadServers(client::Admin& admin, int64_t now_wall_ms) {
+absl::StatusOr<ClusterState> LoadServers(client::Admin& admin) {
   ClusterState state;
   state.cluster_id = admin.cluster_id();
   ASSIGN_OR_RETURN(const pdpb::GetMembersResponse members, admin.Members());
@@ -117,42 +114,31 @@ absl::StatusOr<ClusterState> LoadServers(client::Admin& admin, int64_t now_wall_
                    ById(admin.steering().Stores(&state.health),
                         [](const auto& detail) { return detail.store().id(); }));
   for (const metapb::Store& store : stores) {
-    StoreState one;
-    one.store = store;
-    if (const auto it = details.find(store.id()); it != details.end()) {
-      one.detail = it->second;
-      one.silent_ms = one.detail.silent_ms();
-    } else if (store.last_heartbeat() > 0) {
-      // An older PD reports a timestamp of its own clock, in nanoseconds.
-      one.silent_ms = std::max<int64_t>(0, now_wall_ms - store.last_heartbeat() / 1'000'000);
-    }
-    if (one.detail.has_stats()) {
-      one.stats = one.detail.stats();
-    } else {
-      ASSIGN_OR_RETURN(one.stats, admin.StatsOf(StoreId(store.id())));
-    }
-    state.stores.push_back(std::move(one));
+    const auto detail = details.find(store.id());
+    // It has become a tombstone between the two calls.
+    if (detail == details.end()) continue;
+    StoreState& one = state.stores.emplace_back();
+    one.detail = detail->second;
+    one.store = one.detail.store();
+    one.stats = one.detail.stats();
+    one.silent_ms = one.detail.silent_ms();
   }
   if (const auto detours = admin.pd().detours()) state.detours = detours->All();
   RETURN_IF_ERROR(LoadReleases(admin, state));
   return state;
 }
 
-absl::StatusOr<ClusterState> LoadClusterState(client::Admin& admin, int64_t now_wall_ms,
-                                              const RegionScope& scope) {
-  ASSIGN_OR_RETURN(ClusterState state, LoadServers(admin, now_wall_ms));
+absl::StatusOr<ClusterState> LoadClusterState(client::Admin& admin, const RegionScope& scope) {
+  ASSIGN_OR_RETURN(ClusterState state, LoadServers(admin));
   RETURN_IF_ERROR(LoadRest(admin, scope, state));
   return state;
 }
 
-absl::StatusOr<ClusterState> CollectClusterState(client::Session& session, int64_t now_wall_ms,
+absl::StatusOr<ClusterState> CollectClusterState(client::Session& session,
                                                  const RegionScope& scope) {
   ASSIGN_OR_RETURN(client::Admin* const admin, session.admin());
-  ASSIGN_OR_RETURN(ClusterState state, LoadServers(*admin, now_wall_ms));
-  auto described = admin->pd_members().Describe();
-  // An older PD lacks the call.
-  if (absl::IsUnimplemented(described.status())) described.emplace();
-  ASSIGN_OR_RETURN(const auto seen, std::move(described));
+  ASSIGN_OR_RETURN(ClusterState state, LoadServers(*admin));
+  ASSIGN_OR_RETURN(const auto seen, admin->pd_members().Describe());
   CheckAllServers(session.probe(), state);
   RETURN_IF_ERROR(LoadRest(*admin, scope, state));
   if (const auto detours = admin->pd().detours()) state.detours = detours->All();

@@ -71,7 +71,7 @@ std::vector<Server> ServersOf(const ClusterState& state) {
   std::vector<Server> servers;
   for (const MemberState& member : state.members) {
     const auto release = Release::Parse(member.release);
-    if (member.release.empty() || !release.has_value()) continue;
+    if (!release.has_value()) continue;
     servers.push_back({fmt::format("PD member {}", member.member.name()), *release});
   }
   for (const StoreState& store : state.stores) {
@@ -85,15 +85,15 @@ std::vector<Server> ServersOf(const ClusterState& state) {
   return servers;
 }
 
-// Returns the newest release that a server runs, and at least 0.1.0.
+// Returns the newest release that a server runs, and at least the oldest supported one.
 Release NewestOf(const std::vector<Server>& servers) {
-  Release newest = kRelease0_1;
+  Release newest = kOldestClusterVersion;
   for (const Server& server : servers) newest = std::max(newest, server.release);
   return newest;
 }
 
 Release VersionOf(const ClusterState& state) {
-  return Release::Parse(state.version).value_or(kRelease0_1);
+  return Release::Parse(state.version).value_or(kOldestClusterVersion);
 }
 
 bool IsHeld(client::Admin& admin) {
@@ -109,8 +109,7 @@ absl::StatusOr<std::vector<HotKey>> LoadHotKeys(client::Admin& admin) {
   std::vector<HotKey> keys;
   const absl::StatusOr<std::vector<registry::v1::HotKey>> reports = admin.steering().HotKeys();
   // Keys are data of users, which certificates of stores and PD members may not read.
-  const bool may_not_read = absl::IsPermissionDenied(reports.status());
-  if (may_not_read || absl::IsUnimplemented(reports.status())) return keys;
+  if (absl::IsPermissionDenied(reports.status())) return keys;
   if (!reports.ok()) return reports.status();
   if (reports->empty()) return keys;
   ASSIGN_OR_RETURN(const std::vector<keyspacepb::KeyspaceMeta> keyspaces, admin.Keyspaces());
@@ -190,24 +189,17 @@ std::vector<std::string> LoadCredentialNotes(client::Admin& admin) {
   return notes;
 }
 
-std::string ReleaseText(std::string_view reported) {
-  return reported.empty() ? kRelease0_1.ToString() : std::string(reported);
-}
-
 absl::Status LoadReleases(client::Admin& admin, ClusterState& state) {
-  const auto details = admin.pd_members().Describe();
-  if (absl::IsUnimplemented(details.status())) return absl::OkStatus();
-  RETURN_IF_ERROR(details.status());
-  state.version = ReleaseText(details->cluster_version());
-  for (const membership::v1::MemberDetail& one : details->members()) {
+  ASSIGN_OR_RETURN(const auto details, admin.pd_members().Describe());
+  state.version = details.cluster_version();
+  for (const membership::v1::MemberDetail& one : details.members()) {
     for (MemberState& member : state.members) {
       if (member.member.member_id() != one.member().id()) continue;
-      member.release = ReleaseText(one.member().version());
+      member.release = one.member().version();
     }
   }
   const bool may_rise = VersionOf(state) < NewestOf(ServersOf(state)).Line();
   state.is_version_held = may_rise && IsHeld(admin);
-  state.is_version_rising = may_rise && !state.is_version_held && DescribeUpgrade(state).empty();
   return absl::OkStatus();
 }
 
@@ -297,10 +289,8 @@ std::vector<std::string> FindNotes(const ClusterState& state) {
   constexpr int64_t kClockToleranceSeconds = 5;
   for (const StoreState& store : state.stores) {
     if (store.store.physically_destroyed()) continue;
-    // Both times must be of one heartbeat, and so from one answer of PD.
-    const metapb::Store& seen = store.detail.has_stats() ? store.detail.store() : store.store;
     const auto store_seconds = static_cast<int64_t>(store.stats.interval().end_timestamp());
-    const int64_t pd_seconds = seen.last_heartbeat() / 1'000'000'000;
+    const int64_t pd_seconds = store.store.last_heartbeat() / 1'000'000'000;
     if (store_seconds == 0 || pd_seconds == 0) continue;
     const int64_t ahead = store_seconds - pd_seconds;
     if (std::abs(ahead) <= kClockToleranceSeconds) continue;

@@ -76,33 +76,24 @@ Json ServerEncryptionToJson(const ServerEncryption& server) {
 
 }  // namespace
 
-absl::StatusOr<ClusterState> LoadServersAndBackups(client::Admin& admin, int64_t now_wall_ms) {
-  ASSIGN_OR_RETURN(ClusterState state, LoadServers(admin, now_wall_ms));
+absl::StatusOr<ClusterState> LoadServersAndBackups(client::Admin& admin) {
+  ASSIGN_OR_RETURN(ClusterState state, LoadServers(admin));
   if (auto jobs = client::GetBackupJobs(admin.pd()); jobs.ok()) state.backups = *std::move(jobs);
   return state;
 }
 
 EncryptionReport GetEncryption(client::ServerProbe& probe, const ClusterState& state,
                                bool measures) {
-  EncryptionReport report = AskServers(state, [&](const std::string& address, auto done) {
+  return AskServers(state, [&](const std::string& address, auto done) {
     probe.GetEncryption(address, measures, std::move(done));
   });
-  for (ServerEncryption& server : report) {
-    if (absl::IsUnimplemented(server.status.status())) server.status = EncryptionStatus();
-  }
-  return report;
 }
 
 EncryptionReport ChangeEncryption(client::ServerProbe& probe, const ClusterState& state,
                                   encryption::v1::ChangeRequest::Action action) {
-  EncryptionReport report = AskServers(state, [&](const std::string& address, auto done) {
+  return AskServers(state, [&](const std::string& address, auto done) {
     probe.ChangeEncryption(address, action, std::move(done));
   });
-  for (ServerEncryption& server : report) {
-    if (!absl::IsUnimplemented(server.status.status())) continue;
-    server.status = absl::FailedPreconditionError("it is older than release 0.4.0: upgrade it");
-  }
-  return report;
 }
 
 const char* StateText(const EncryptionStatus& status) {
@@ -136,7 +127,7 @@ std::vector<std::string> EncryptionWarnings(const EncryptionReport& report,
                                 const char* after) {
     if (!servers.empty()) warnings.push_back(before + SomeOf(servers) + after);
   };
-  warn(names[EncryptionStatus::WAITING], "encryption waits for cluster version 0.4.0 on ", "");
+  warn(names[EncryptionStatus::WAITING], "encryption has not begun yet on ", "");
   warn(names[EncryptionStatus::TURNING_OFF],
        "encryption is off for new files, but the master key is still needed on ",
        ": run `flotilla encryption retire`");

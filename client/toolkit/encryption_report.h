@@ -22,7 +22,7 @@ struct ServerEncryption {
 using EncryptionReport = std::vector<ServerEncryption>;
 
 // The part of a cluster's state that the following functions need.
-absl::StatusOr<ClusterState> LoadServersAndBackups(client::Admin& admin, int64_t now_wall_ms);
+absl::StatusOr<ClusterState> LoadServersAndBackups(client::Admin& admin);
 
 // Both ask all servers of `state` at once, and wait. Those that `state` knows to be down are not
 // asked.

@@ -185,7 +185,6 @@ std::vector<GcNote> FindGcNotes(const GcStatus& status) {
 
 std::vector<std::string> LoadGcNotes(client::Admin& admin) {
   const absl::StatusOr<GcStatus> status = admin.gc().Status();
-  if (absl::IsUnimplemented(status.status())) return {};
   if (!status.ok()) {
     return {"the state of garbage collection is unknown: " +
             std::string(status.status().message())};

@@ -71,13 +71,10 @@ Json OperatorToJson(const steering::v1::Operator& op) {
   return json;
 }
 
-std::string PauseText(const steering::v1::Scheduler& scheduler, int64_t now_ms) {
+std::string PauseText(const steering::v1::Scheduler& scheduler) {
   // Until it is resumed, whatever pause was requested as well.
   if (!scheduler.enabled()) return "off";
-  if (scheduler.paused_until_ms() == 0) return "on";
-  // PD's clock may differ from the local one. PD 0.1.0 reports only the end time.
-  const int64_t left_ms = scheduler.pause_left_ms() > 0 ? scheduler.pause_left_ms()
-                                                        : scheduler.paused_until_ms() - now_ms;
+  const int64_t left_ms = scheduler.pause_left_ms();
   if (left_ms <= 0) return "on";
   return "paused for " + HumanSeconds((left_ms + 999) / 1000);
 }

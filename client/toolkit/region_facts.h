@@ -18,11 +18,10 @@
 
 namespace flotilla::toolkit {
 
-// PD's results, by the id that `id_of` reads. Empty if PD is too old for the request.
+// PD's results, by the id that `id_of` reads.
 template <typename T, typename IdOf>
 absl::StatusOr<std::map<uint64_t, T>> ById(absl::StatusOr<std::vector<T>> list, IdOf id_of) {
   std::map<uint64_t, T> by_id;
-  if (absl::IsUnimplemented(list.status())) return by_id;
   if (!list.ok()) return list.status();
   for (const T& one : *list) by_id[id_of(one)] = one;
   return by_id;
@@ -71,7 +70,7 @@ std::string ProgressText(const steering::v1::Operator& op);
 Json OperatorToJson(const steering::v1::Operator& op);
 
 // "on", "off" or "paused for 5 min".
-std::string PauseText(const steering::v1::Scheduler& scheduler, int64_t now_ms);
+std::string PauseText(const steering::v1::Scheduler& scheduler);
 Json SchedulerToJson(const steering::v1::Scheduler& scheduler);
 Json OptionToJson(const steering::v1::Option& option);
 Json AuditEntryToJson(const audit::v1::Entry& entry);

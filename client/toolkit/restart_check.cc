@@ -7,7 +7,7 @@
 #include <map>
 
 #include "client/toolkit/table.h"
-#include "common/config/option_releases.h"
+#include "common/base/release.h"
 
 namespace flotilla::toolkit {
 namespace {
@@ -143,7 +143,7 @@ Objections CheckUpgrade(const ClusterState& state, const StoreStopCheck& stores,
 
 WayBack CheckWayBack(const ClusterState& state, const std::vector<steering::v1::Option>& options) {
   WayBack way;
-  const Release version = Release::Parse(state.version).value_or(kRelease0_1);
+  const Release version = Release::Parse(state.version).value_or(kOldestClusterVersion);
   const std::set<Release> lines = LinesOf(state);
   if (!lines.empty() && version < *lines.rbegin()) {
     way.release = state.version;
@@ -154,11 +154,6 @@ WayBack CheckWayBack(const ClusterState& state, const std::vector<steering::v1::
   for (const steering::v1::Option& option : options) {
     if (option.name() == "schedule.raise-cluster-version")
       way.closes_by_itself = option.value() != "false";
-    if (option.is_set() && config::FirstReleaseWith(option.name()) > version) {
-      way.objections.push_back(
-          fmt::format("release {} lacks an option that is set: run `flotilla config reset {}`",
-                      state.version, option.name()));
-    }
   }
   return way;
 }

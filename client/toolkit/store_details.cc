@@ -67,7 +67,7 @@ Json StoresToJson(const ClusterState& state) {
              {"available_bytes", store.stats.available()},
              {"disk_full", store.IsFull()}};
     if (store.silent_ms >= 0) one["heartbeat_age_ms"] = store.silent_ms;
-    if (store.detail.has_store()) AddDetail(one, store.detail);
+    AddDetail(one, store.detail);
     list.push_back(std::move(one));
   }
   return list;

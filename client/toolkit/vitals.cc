@@ -18,9 +18,6 @@ namespace {
 
 using debug::v1::Vitals;
 
-// A disk stands out if its syncs take this long, and this many times as long as the others' median.
-constexpr double kSlowSyncSeconds = 0.005;
-constexpr double kSlowSyncFactor = 3;
 constexpr size_t kSlowRequestsListed = 20;
 
 struct VitalRates {
@@ -45,26 +42,6 @@ VitalRates RatesOf(const absl::StatusOr<Vitals>& earlier, const Vitals& now) {
 }
 
 std::string MillisText(double seconds) { return fmt::format("{:.1f} ms", seconds * 1000); }
-
-std::string HowToMoveLeaders(std::string_view server) {
-  constexpr std::string_view kStore = "store ";
-  if (!server.starts_with(kStore)) return "";
-  return fmt::format("; if that lasts, run `flotilla store weight {} --leaders 0`",
-                     server.substr(kStore.size()));
-}
-
-std::string SlowDisksText(std::vector<std::pair<double, std::string>> syncs) {
-  if (syncs.size() < 2) return "";
-  std::ranges::sort(syncs);
-  const double usual = syncs[(syncs.size() - 1) / 2].first;
-  std::string text;
-  for (const auto& [seconds, name] : syncs) {
-    if (seconds < std::max(kSlowSyncSeconds, kSlowSyncFactor * usual)) continue;
-    text += fmt::format("! the disk of {} is slow: a sync takes {}, and {} on other servers{}\n",
-                        name, MillisText(seconds), MillisText(usual), HowToMoveLeaders(name));
-  }
-  return text;
-}
 
 std::string SlowRequestsText(const std::vector<ServerVitals>& servers) {
   std::vector<std::tuple<double, int64_t, std::string, std::string>> requests;
@@ -98,9 +75,7 @@ void LoadVitals(client::ServerProbe& probe, std::vector<ServerVitals>& servers) 
     probe.GetVitals(server.address, answers.emplace_back().callback());
   for (size_t i = 0; i < servers.size(); ++i) {
     absl::StatusOr<Vitals>& vitals = servers[i].vitals = answers[i].Wait();
-    if (absl::IsUnimplemented(vitals.status())) {
-      vitals = absl::UnimplementedError("it is older than release 0.4.0");
-    } else if (absl::IsUnavailable(vitals.status()) || absl::IsDeadlineExceeded(vitals.status())) {
+    if (absl::IsUnavailable(vitals.status()) || absl::IsDeadlineExceeded(vitals.status())) {
       vitals = absl::UnavailableError(absl::IsUnavailable(vitals.status()) ? "it is not reachable"
                                                                            : "it does not answer");
     }
@@ -138,7 +113,6 @@ Json VitalsToJson(const std::vector<ServerVitals>& servers) {
 std::string DescribeVitals(const std::vector<ServerVitals>& before,
                            const std::vector<ServerVitals>& now) {
   Table table({"SERVER", "ADDRESS", ">UP", ">CORES", ">MEMORY", ">DISK FREE", ">MEAN SYNC"});
-  std::vector<std::pair<double, std::string>> syncs;
   std::string missing;
   for (size_t i = 0; i < now.size(); ++i) {
     const auto& [name, address, vitals] = now[i];
@@ -148,7 +122,6 @@ std::string DescribeVitals(const std::vector<ServerVitals>& before,
       continue;
     }
     const VitalRates rates = RatesOf(before[i].vitals, *vitals);
-    if (rates.sync_seconds) syncs.emplace_back(*rates.sync_seconds, name);
     table.AddRow(
         {name, address, HumanSeconds(vitals->uptime_ms() / 1000),
          fmt::format("{:.2f} of {}", rates.cores, vitals->cores()),
@@ -156,7 +129,7 @@ std::string DescribeVitals(const std::vector<ServerVitals>& before,
          HumanBytes(vitals->disk_available_bytes()) + " of " + HumanBytes(vitals->disk_bytes()),
          rates.sync_seconds ? MillisText(*rates.sync_seconds) : "-"});
   }
-  return table.Take() + missing + SlowDisksText(std::move(syncs)) + SlowRequestsText(now);
+  return table.Take() + missing + SlowRequestsText(now);
 }
 
 }  // namespace flotilla::toolkit

@@ -25,8 +25,8 @@ std::vector<ServerVitals> ListServers(const ClusterState& state);
 void LoadVitals(client::ServerProbe& probe, std::vector<ServerVitals>& servers);
 Json VitalsToJson(const std::vector<ServerVitals>& servers);
 
-// The table of all servers with their rates since `before`, the disks that stand out, and the
-// slowest requests. REQUIRES: both list the same servers.
+// The table of all servers with their rates since `before`, and the slowest requests.
+// REQUIRES: both list the same servers.
 std::string DescribeVitals(const std::vector<ServerVitals>& before,
                            const std::vector<ServerVitals>& now);
 

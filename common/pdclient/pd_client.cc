@@ -124,13 +124,6 @@ void PdClient::GetStore(StoreId store_id, Callback<metapb::Store> done) {
              }));
 }
 
-void PdClient::GetStoreStats(StoreId store_id, Callback<pdpb::StoreStats> done) {
-  CallMethod("pdpb.PD/GetStore", StoreRequest(store_id),
-             Picking<pdpb::GetStoreResponse>(std::move(done), [](auto& response) {
-               return std::move(*response.mutable_stats());
-             }));
-}
-
 void PdClient::GetAllStores(bool exclude_tombstones, Callback<std::vector<metapb::Store>> done) {
   pdpb::GetAllStoresRequest request;
   request.set_exclude_tombstone_stores(exclude_tombstones);

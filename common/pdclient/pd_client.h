@@ -87,8 +87,6 @@ class PdClient {
   // --- Stores
   // --------------------------------------------------------------------------------------
   void GetStore(StoreId store_id, Callback<metapb::Store> done);
-  // The store's last heartbeat; empty if this leader has not received one yet.
-  void GetStoreStats(StoreId store_id, Callback<pdpb::StoreStats> done);
   void GetAllStores(bool exclude_tombstones, Callback<std::vector<metapb::Store>> done);
   void PutStore(const metapb::Store& store, StatusCallback done);
   void StoreHeartbeat(const pdpb::StoreStats& stats, Callback<pdpb::StoreHeartbeatResponse> done);

@@ -28,8 +28,7 @@ absl::StatusOr<steering::v1::StoreDetail> AwaitStore(const CommandContext& conte
 absl::StatusOr<toolkit::ClusterState> AwaitClusterState(CommandContext& context) {
   bool is_new = false;  // PD's leader.
   for (int pauses = 0;; ++pauses) {
-    absl::StatusOr<toolkit::ClusterState> state =
-        toolkit::CollectClusterState(context.session, context.clock.WallMillis());
+    absl::StatusOr<toolkit::ClusterState> state = toolkit::CollectClusterState(context.session);
     if (!state.ok()) return state;
     const bool lacks_stores = absl::c_any_of(state->stores, [&](const toolkit::StoreState& store) {
       return !store.HasReported() && store.health.ok() && !store.store.physically_destroyed() &&

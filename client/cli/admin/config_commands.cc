@@ -123,7 +123,7 @@ class SchedulerListCommand final : public ResultCommand {
     toolkit::Table table({"SCHEDULER", "STATE", ">MADE", "DESCRIPTION"});
     for (const Scheduler& scheduler : schedulers) {
       list.push_back(toolkit::SchedulerToJson(scheduler));
-      table.AddRow({scheduler.name(), toolkit::PauseText(scheduler, context.clock.WallMillis()),
+      table.AddRow({scheduler.name(), toolkit::PauseText(scheduler),
                     toolkit::WithCommas(scheduler.operators_made()), scheduler.description()});
     }
     return Result{{{"schedulers", std::move(list)}}, table.Take()};
@@ -141,17 +141,15 @@ class OneSchedulerCommand : public ResultCommand {
 
  protected:
   virtual void DeclareRest(CLI::App&) {}
-  virtual absl::StatusOr<Result> RunWith(CommandContext& context, client::Admin& admin,
-                                         const Scheduler& scheduler) = 0;
+  virtual absl::StatusOr<Result> RunWith(client::Admin& admin, const Scheduler& scheduler) = 0;
 
-  static absl::StatusOr<Result> Set(const CommandContext& context, client::Admin& admin,
-                                    const Scheduler& before, SetSchedulerRequest request) {
+  static absl::StatusOr<Result> Set(client::Admin& admin, const Scheduler& before,
+                                    SetSchedulerRequest request) {
     request.set_name(before.name());
     ASSIGN_OR_RETURN(const Scheduler after, admin.steering().SetScheduler(std::move(request)));
-    const int64_t now_ms = context.clock.WallMillis();
-    return Result{toolkit::SchedulerToJson(after), fmt::format("{} was {}, is {}\n", after.name(),
-                                                               toolkit::PauseText(before, now_ms),
-                                                               toolkit::PauseText(after, now_ms))};
+    return Result{toolkit::SchedulerToJson(after),
+                  fmt::format("{} was {}, is {}\n", after.name(), toolkit::PauseText(before),
+                              toolkit::PauseText(after))};
   }
 
  private:
@@ -160,7 +158,7 @@ class OneSchedulerCommand : public ResultCommand {
     ASSIGN_OR_RETURN(const std::vector<Scheduler> schedulers, admin->steering().Schedulers());
     std::string names;
     for (const Scheduler& scheduler : schedulers) {
-      if (scheduler.name() == name_) return RunWith(context, *admin, scheduler);
+      if (scheduler.name() == name_) return RunWith(*admin, scheduler);
       names += (names.empty() ? "" : ", ") + scheduler.name();
     }
     return absl::NotFoundError(fmt::format("there is no scheduler {}; there are {}", name_, names));
@@ -178,32 +176,28 @@ class SchedulerPauseCommand final : public OneSchedulerCommand {
         1, 1e10, Seconds::kWhole);
     AddExamples(app, {"scheduler pause balance-region --for 600"});
   }
-  absl::StatusOr<Result> RunWith(CommandContext& context, client::Admin& admin,
-                                 const Scheduler& scheduler) override {
+  absl::StatusOr<Result> RunWith(client::Admin& admin, const Scheduler& scheduler) override {
     SetSchedulerRequest request;
     request.set_pause_seconds(seconds_);
-    return Set(context, admin, scheduler, std::move(request));
+    return Set(admin, scheduler, std::move(request));
   }
 
   uint64_t seconds_ = 0;
 };
 
 class SchedulerResumeCommand final : public OneSchedulerCommand {
-  absl::StatusOr<Result> RunWith(CommandContext& context, client::Admin& admin,
-                                 const Scheduler& scheduler) override {
+  absl::StatusOr<Result> RunWith(client::Admin& admin, const Scheduler& scheduler) override {
     SetSchedulerRequest request;
     request.set_resume(true);
-    return Set(context, admin, scheduler, std::move(request));
+    return Set(admin, scheduler, std::move(request));
   }
 };
 
 class SchedulerWhyCommand final : public OneSchedulerCommand {
-  absl::StatusOr<Result> RunWith(CommandContext& context, client::Admin&,
-                                 const Scheduler& scheduler) override {
-    std::string text =
-        fmt::format("{} is {}, and has created {} since the PD leader was elected\n",
-                    scheduler.name(), toolkit::PauseText(scheduler, context.clock.WallMillis()),
-                    toolkit::Counted(scheduler.operators_made(), "operator"));
+  absl::StatusOr<Result> RunWith(client::Admin&, const Scheduler& scheduler) override {
+    std::string text = fmt::format("{} is {}, and has created {} since the PD leader was elected\n",
+                                   scheduler.name(), toolkit::PauseText(scheduler),
+                                   toolkit::Counted(scheduler.operators_made(), "operator"));
     if (!scheduler.diagnosis().empty()) text += scheduler.diagnosis() + "\n";
     return Result{toolkit::SchedulerToJson(scheduler), std::move(text)};
   }
@@ -215,8 +209,7 @@ class SchedulerSetCommand final : public OneSchedulerCommand {
     AddExamples(app,
                 {"scheduler set balance-region", "scheduler set balance-region tolerance=0.1"});
   }
-  absl::StatusOr<Result> RunWith(CommandContext&, client::Admin& admin,
-                                 const Scheduler& scheduler) override {
+  absl::StatusOr<Result> RunWith(client::Admin& admin, const Scheduler& scheduler) override {
     ASSIGN_OR_RETURN(std::vector<Option> own, admin.steering().Options());
     std::erase_if(own, [&](const Option& one) { return ShortName(one, scheduler).empty(); });
     if (own.empty()) {

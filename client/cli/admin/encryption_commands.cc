@@ -22,7 +22,7 @@ using EncryptionStatus = encryption::v1::Status;
 
 absl::StatusOr<toolkit::ClusterState> ServersToAsk(CommandContext& context) {
   ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
-  return toolkit::LoadServersAndBackups(*admin, context.clock.WallMillis());
+  return toolkit::LoadServersAndBackups(*admin);
 }
 
 void AddKeyRows(const std::string& server, const EncryptionStatus& status, toolkit::Table& table) {

@@ -34,8 +34,7 @@ class WaitingCheck : public ResultCommand {
   }
   absl::StatusOr<toolkit::ClusterState> Observe(CommandContext& context,
                                                 const toolkit::RegionScope& scope) {
-    ASSIGN_OR_RETURN(auto state, toolkit::CollectClusterState(context.session,
-                                                              context.clock.WallMillis(), scope));
+    ASSIGN_OR_RETURN(auto state, toolkit::CollectClusterState(context.session, scope));
     stores_.Observe(state);
     return state;
   }

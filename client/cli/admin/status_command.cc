@@ -224,8 +224,7 @@ class StatusCommand final : public ResultCommand {
     while (!watch.is_settled() && context.clock.Now() - begun < kLongestSettling &&
            !context.processes.Pause(kSettlePause)) {
       const env::Instant asked_at = context.clock.Now();
-      ASSIGN_OR_RETURN(state, toolkit::CollectClusterState(
-                                  context.session, context.clock.WallMillis(), watch.NextScope()));
+      ASSIGN_OR_RETURN(state, toolkit::CollectClusterState(context.session, watch.NextScope()));
       ObserveStores(context, context.session, watch, state, asked_at);
     }
     return DescribeCluster(state, OutageOf(context, context.session, state));
@@ -251,7 +250,7 @@ class StatusCommand final : public ResultCommand {
                    toolkit::OutageWatch& watch) const {
     const env::Instant asked_at = context.clock.Now();
     const int64_t now_ms = context.clock.WallMillis();
-    auto state = toolkit::CollectClusterState(session, now_ms, watch.NextScope());
+    auto state = toolkit::CollectClusterState(session, watch.NextScope());
     if (state.ok()) ObserveStores(context, session, watch, *state, asked_at);
     const std::string error(FromAbsl(state.status().message()));
     Result look = state.ok() ? DescribeCluster(*state, OutageOf(context, session, *state))

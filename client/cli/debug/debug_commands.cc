@@ -18,6 +18,7 @@
 #include "client/cli/option_values.h"
 #include "client/toolkit/table.h"
 #include "client/toolkit/vitals.h"
+#include "common/base/bytes.h"
 #include "common/base/key_text.h"
 #include "common/base/status_macros.h"
 #include "common/pdclient/leader_finder.h"
@@ -187,8 +188,7 @@ class BundleCommand final : public ResultCommand {
     context.processes.CatchInterrupts();
     BundleFile bundle(std::move(output), folder, now_ms);
 
-    auto state =
-        toolkit::CollectClusterState(context.session, now_ms, {.max_replicas = UINT64_MAX});
+    auto state = toolkit::CollectClusterState(context.session, {.max_replicas = UINT64_MAX});
     std::vector<ServerVitals> servers = FindServers(context, state, further_);
     toolkit::LoadVitals(context.session.probe(), servers);
     const auto answers = [](const ServerVitals& one) { return one.vitals.ok(); };
@@ -320,7 +320,7 @@ class BundleCommand final : public ResultCommand {
 class ServersCommand final : public ResultCommand {
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
-    ASSIGN_OR_RETURN(const auto state, toolkit::LoadServers(*admin, context.clock.WallMillis()));
+    ASSIGN_OR_RETURN(const auto state, toolkit::LoadServers(*admin));
     std::vector<ServerVitals> servers = toolkit::ListServers(state);
     toolkit::LoadVitals(context.session.probe(), servers);
     const std::vector<ServerVitals> before = servers;
@@ -331,8 +331,11 @@ class ServersCommand final : public ResultCommand {
     }
     const bool all_answer =
         std::ranges::all_of(servers, [](const auto& one) { return one.vitals.ok(); });
+    std::string text;
+    for (const auto& finding : state.health.findings()) text += "! " + finding.text() + "\n";
+    text += (text.empty() ? "" : "\n") + toolkit::DescribeVitals(before, servers);
     return Result{{{"servers", toolkit::VitalsToJson(servers)}},
-                  toolkit::DescribeVitals(before, servers),
+                  std::move(text),
                   all_answer ? ExitCode::kOk : ExitCode::kUnhealthy};
   }
 };

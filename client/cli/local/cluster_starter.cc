@@ -294,7 +294,7 @@ absl::Status ClusterStarter::AwaitHealthy() {
 }
 
 std::string ClusterStarter::WhatIsMissing() {
-  const auto state = toolkit::CollectClusterState(*session_, context_->clock.WallMillis());
+  const auto state = toolkit::CollectClusterState(*session_);
   if (!state.ok()) return std::string(FromAbsl(state.status().message()));
   const auto stores = static_cast<size_t>(cluster_->CountOf(Kind::kStore));
   if (state->stores.size() < stores) {

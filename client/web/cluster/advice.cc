@@ -277,10 +277,6 @@ Json PlannedWorkToJson(const PdReport& report) {
 std::string PlanNote(const PdReport& report) {
   if (!report.is_complete) return "PD has not been asked yet.";
   const int64_t counted_at_ms = report.operators.plan().counted_at_ms();
-  if (counted_at_ms == 0) {
-    return "Incomplete: this PD is too old to count the repairs of all regions, and to name the "
-           "stores that repairs and running operators wait for. Upgrade PD to see them.";
-  }
   if (counted_at_ms < 0) return "PD is still counting the repairs, splits and merges.";
   const int64_t seconds = (report.operators.now_ms() - counted_at_ms) / 1000;
   if (seconds <= kMaxFreshPlanSeconds) return "";

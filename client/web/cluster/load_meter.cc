@@ -114,21 +114,20 @@ void Load::Add(const Load& other) {
 }
 
 void LoadMeter::OnReport(absl::StatusOr<GetLoadResponse> report) {
-  is_unsupported_ = absl::IsUnimplemented(report.status());
   load_ = {};
   errors_.clear();
-  has_failed_ = !report.ok() && !is_unsupported_;
+  has_failed_ = !report.ok();
   if (has_failed_) {
     // Its counts stay, so that the next report gives rates again.
     last_.clear_regions();
     return;
   }
-  const GetLoadResponse before =
-      std::exchange(last_, std::move(report).value_or(GetLoadResponse()));
+  const GetLoadResponse before = std::exchange(last_, *std::move(report));
   const double seconds = static_cast<double>(last_.uptime_ms() - before.uptime_ms()) / 1000;
   if (seconds <= 0) return;
   load_.reads = RatesBetween(before.reads(), last_.reads(), last_.bounds(), seconds);
   load_.writes = RatesBetween(before.writes(), last_.writes(), last_.bounds(), seconds);
+  // The first report has nothing to be compared with.
   if (!before.has_errors()) return;
   const auto rate = [seconds](uint64_t earlier, uint64_t later) {
     return static_cast<double>(later - std::min(earlier, later)) / seconds;
@@ -141,38 +140,15 @@ void LoadMeter::OnReport(absl::StatusOr<GetLoadResponse> report) {
   }
 }
 
-Load LoadMeter::LoadOf(const toolkit::StoreState& store) const {
-  const pdpb::TimeInterval& interval = store.stats.interval();
-  if (!is_unsupported_ || interval.end_timestamp() <= interval.start_timestamp()) return load_;
-  const auto seconds = static_cast<double>(interval.end_timestamp() - interval.start_timestamp());
-  // A store counts the writes of its followers too.
-  const double led = static_cast<double>(store.detail.leaders()) /
-                     static_cast<double>(std::max<uint64_t>(1, store.detail.peers()));
-  return {{.total = static_cast<double>(store.stats.keys_read()) / seconds},
-          {.total = static_cast<double>(store.stats.keys_written()) * led / seconds}};
-}
-
-std::map<uint64_t, KeyRates> RatesOfRegions(const toolkit::ClusterState& state,
-                                            const LoadMeters& meters) {
+std::map<uint64_t, KeyRates> RatesOfRegions(const LoadMeters& meters) {
   std::map<uint64_t, KeyRates> rates;
-  bool has_old_store = false;
   for (const auto& [store, meter] : meters) {
-    has_old_store = has_old_store || meter.is_unsupported();
     for (const GetLoadResponse::RegionLoad& region : meter.regions()) {
       KeyRates& of_region = rates[region.region_id()];
       of_region.reads += region.read_keys_per_second();
       // During a change of the leader, two stores may report the same writes.
       of_region.writes = std::max(of_region.writes, region.written_keys_per_second());
     }
-  }
-  if (!has_old_store) return rates;
-  for (const pdpb::Region& region : state.regions) {
-    const auto meter = meters.find(region.leader().store_id());
-    const auto figures = state.figures.find(region.region().id());
-    if (meter == meters.end() || figures == state.figures.end()) continue;
-    const KeyRates reported{figures->second.read_keys_per_second(),
-                            figures->second.written_keys_per_second()};
-    if (meter->second.is_unsupported() && reported.sum() > 0) rates[figures->first] = reported;
   }
   return rates;
 }
@@ -191,7 +167,7 @@ toolkit::Json SampleToJson(int64_t wall_ms, const Load& load) {
 
 toolkit::Json BusyRegionsToJson(const toolkit::ClusterState& state, const LoadMeters& meters,
                                 const toolkit::KeySpaces& spaces) {
-  const std::map<uint64_t, KeyRates> by_id = RatesOfRegions(state, meters);
+  const std::map<uint64_t, KeyRates> by_id = RatesOfRegions(meters);
   std::vector<std::pair<uint64_t, KeyRates>> busy(by_id.begin(), by_id.end());
   std::stable_sort(busy.begin(), busy.end(),
                    [](const auto& a, const auto& b) { return a.second.sum() > b.second.sum(); });

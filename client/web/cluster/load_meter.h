@@ -19,7 +19,7 @@ namespace flotilla::web {
 // Successful requests a second, by their latency.
 struct RequestRates {
   void Add(const RequestRates& other);
-  // Seconds, interpolated within a bucket. None without requests, or if their latency is unknown.
+  // Seconds, interpolated within a bucket. None without requests.
   std::optional<double> Quantile(double share) const;
 
   double total = 0;
@@ -42,23 +42,17 @@ class LoadMeter {
  public:
   void OnReport(absl::StatusOr<inspection::v1::GetLoadResponse> report);
 
-  // The store is of release 0.1.0, and does not report its load.
-  bool is_unsupported() const { return is_unsupported_; }
   // The last report did not arrive, so the load is unknown.
   bool has_failed() const { return has_failed_; }
-  // The store is of release 0.2.0, and counts the requests that it refuses as successful.
-  bool hides_errors() const { return last_.bounds_size() > 0 && !last_.has_errors(); }
   // A second, by their kind.
   const std::map<std::string, double>& errors() const { return errors_; }
-  // If it is unsupported: keys a second, by the store's last heartbeat to PD, without latency.
-  Load LoadOf(const toolkit::StoreState& store) const;
+  const Load& load() const { return load_; }
   const auto& regions() const { return last_.regions(); }
 
  private:
   inspection::v1::GetLoadResponse last_;
   Load load_;
   std::map<std::string, double> errors_;
-  bool is_unsupported_ = false;
   bool has_failed_ = false;
 };
 
@@ -74,8 +68,7 @@ struct KeyRates {
 };
 
 // Of the busiest regions of each store, by their ids.
-std::map<uint64_t, KeyRates> RatesOfRegions(const toolkit::ClusterState& state,
-                                            const LoadMeters& meters);
+std::map<uint64_t, KeyRates> RatesOfRegions(const LoadMeters& meters);
 
 // [time, reads, writes, read p50, read p99, write p50, write p99, read errors, write errors]: a
 // second, and in milliseconds.

@@ -30,7 +30,7 @@ toolkit::Json SchedulingToJson(const PdReport& report) {
   toolkit::Json schedulers = toolkit::Json::array();
   for (const steering::v1::Scheduler& scheduler : report.schedulers) {
     schedulers.emplace_back(toolkit::SchedulerToJson(scheduler))["state"] =
-        toolkit::PauseText(scheduler, report.operators.now_ms());
+        toolkit::PauseText(scheduler);
   }
   return {{"running", RunningOperatorsToJson(report)},
           {"planned", PlannedWorkToJson(report)},
@@ -120,12 +120,12 @@ void Overview::AddSample(env::Instant now, int64_t wall_ms) {
   };
   Load all;
   for (const toolkit::StoreState& store : report_.state.stores) {
-    const Load load = meters_[store.store.id()].LoadOf(store);
+    const Load& load = meters_[store.store.id()].load();
     add(store_samples_[store.store.id()], load);
     all.Add(load);
   }
   add(samples_, all);
-  heat_.Add(wall_ms, RatesOfRegions(report_.state, meters_));
+  heat_.Add(wall_ms, RatesOfRegions(meters_));
   new_samples_ = std::min(new_samples_ + 1, samples_.size());
   has_changed_ = true;
 }
@@ -178,7 +178,7 @@ toolkit::Json Overview::StoresToJson() const {
   for (size_t i = 0; i < list.size(); ++i) {
     const toolkit::StoreState& store = report_.state.stores[i];
     const auto meter = meters_.find(store.store.id());
-    Load load = meter == meters_.end() ? Load() : meter->second.LoadOf(store);
+    Load load = meter == meters_.end() ? Load() : meter->second.load();
     list[i]["reads"] = std::round(load.reads.total);
     list[i]["writes"] = std::round(load.writes.total);
     load.reads.Add(load.writes);
@@ -191,8 +191,6 @@ toolkit::Json Overview::StoresToJson() const {
     list[i]["error_kinds"] = toolkit::Json::object();
     list[i]["reports_load"] = meter == meters_.end() || !meter->second.has_failed();
     if (meter != meters_.end()) {
-      if (meter->second.hides_errors() || meter->second.is_unsupported())
-        list[i]["errors"] = nullptr;
       for (const auto& [kind, rate] : meter->second.errors()) {
         list[i]["error_kinds"][kind] = std::round(rate * 10) / 10;
       }

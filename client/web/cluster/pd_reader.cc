@@ -19,11 +19,10 @@ constexpr env::Duration kPdIntervalPerSummarized = std::chrono::microseconds(10)
 constexpr uint64_t kMaxShownReplicas = 600'000;
 constexpr uint32_t kOperatorHistory = 30;
 
-// Empty if PD is too old for the call, or the server's certificate lacks the role.
+// Empty if the server's certificate lacks the role.
 template <typename T>
-absl::StatusOr<T> IfOffered(absl::StatusOr<T> answer) {
-  const absl::Status& status = answer.status();
-  if (absl::IsUnimplemented(status) || absl::IsPermissionDenied(status)) return T();
+absl::StatusOr<T> IfAllowed(absl::StatusOr<T> answer) {
+  if (absl::IsPermissionDenied(answer.status())) return T();
   return answer;
 }
 
@@ -60,7 +59,7 @@ absl::StatusOr<PdReport> PdReader::Read(bool is_watched) {
   PdReport report;
   report.asked_at = clock_->Now();
   if (!is_watched) {
-    ASSIGN_OR_RETURN(report.state, toolkit::LoadServers(*admin, clock_->WallMillis()));
+    ASSIGN_OR_RETURN(report.state, toolkit::LoadServers(*admin));
     return report;
   }
   report.is_complete = true;
@@ -69,23 +68,21 @@ absl::StatusOr<PdReport> PdReader::Read(bool is_watched) {
     MutexLock lock(mutex_);
     scope.regions = wanted_;
   }
-  ASSIGN_OR_RETURN(report.state, toolkit::LoadClusterState(*admin, clock_->WallMillis(), scope));
+  ASSIGN_OR_RETURN(report.state, toolkit::LoadClusterState(*admin, scope));
   ASSIGN_OR_RETURN(report.spaces,
                    toolkit::LoadKeySpaces(*admin, has_keyspaces_, report.state.regions));
   report.rows = MakeRegionRows(report.state, report.spaces);
   steering::v1::GetOperatorsRequest request;
   request.set_history(kOperatorHistory);
   request.set_with_plan(true);
-  request.set_plan_after_region(plan_after_region_);
-  ASSIGN_OR_RETURN(report.operators, IfOffered(admin->steering().Operators(request)));
-  plan_after_region_ = report.operators.plan().next_after_region();
-  ASSIGN_OR_RETURN(report.schedulers, IfOffered(admin->steering().Schedulers()));
-  ASSIGN_OR_RETURN(report.options, IfOffered(admin->steering().Options()));
+  ASSIGN_OR_RETURN(report.operators, IfAllowed(admin->steering().Operators(request)));
+  ASSIGN_OR_RETURN(report.schedulers, IfAllowed(admin->steering().Schedulers()));
+  ASSIGN_OR_RETURN(report.options, IfAllowed(admin->steering().Options()));
   const absl::Status allowed =
       client::CheckMayCall(admin->pd(), "flotilla.audit.v1.AuditLog/GetEntries");
   if (absl::IsPermissionDenied(allowed)) return report;
   RETURN_IF_ERROR(allowed);
-  ASSIGN_OR_RETURN(const auto audit, IfOffered(admin->AuditLog(1)));
+  ASSIGN_OR_RETURN(const auto audit, IfAllowed(admin->AuditLog(1)));
   if (!audit.empty()) report.audit_id = audit.front().id();
   return report;
 }

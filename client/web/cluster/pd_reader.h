@@ -76,8 +76,6 @@ class PdReader final : public env::Stage {
   std::atomic<bool> is_watched_{false};
   std::atomic<bool> is_due_{true};
   env::Instant next_poll_{};
-  // PD 0.2.0 plans for one batch of regions in each poll, and keeps no cursor for its clients.
-  uint64_t plan_after_region_ = 0;
   Mutex mutex_;
   std::set<uint64_t> wanted_ ABSL_GUARDED_BY(mutex_);
 };

@@ -65,18 +65,13 @@ void DescribeStep(const RegionToChange& facts, const Step& step, Preview& previe
 
 absl::StatusOr<Preview> PreviewOperator(const RegionToChange& facts, uint64_t target,
                                         const absl::StatusOr<steering::v1::Operator>& dry_run) {
-  Preview preview;
-  if (absl::IsUnimplemented(dry_run.status())) {
-    preview.warnings.emplace_back(
-        "This PD is too old to preview the change. It checks the change when you confirm it.");
-  } else {
-    RETURN_IF_ERROR(dry_run.status());
-    if (dry_run->steps().empty()) {
-      return absl::FailedPreconditionError("nothing to do: the region is in that state already");
-    }
-    for (const Step& step : dry_run->step_details()) DescribeStep(facts, step, preview);
-    preview.effects.emplace_back("PD's schedulers and placement rules may undo this later.");
+  RETURN_IF_ERROR(dry_run.status());
+  if (dry_run->steps().empty()) {
+    return absl::FailedPreconditionError("nothing to do: the region is in that state already");
   }
+  Preview preview;
+  for (const Step& step : dry_run->step_details()) DescribeStep(facts, step, preview);
+  preview.effects.emplace_back("PD's schedulers and placement rules may undo this later.");
   if (DetailOf(facts, target).settings().cordoned()) {
     preview.warnings.push_back(fmt::format("Store {} is cordoned.", target));
   }

@@ -29,8 +29,7 @@ struct Preview {
 };
 
 // `target` is the store that gets the replica or the leadership. `dry_run` is PD's answer, whose
-// refusal is passed on. If PD is too old for dry runs, the preview has no effects and warns of
-// that.
+// refusal is passed on.
 absl::StatusOr<Preview> PreviewOperator(const RegionToChange& facts, uint64_t target,
                                         const absl::StatusOr<steering::v1::Operator>& dry_run);
 // `holder` is the region that has the key now, and `boundary` the key as a region key.

@@ -16,7 +16,6 @@ toolkit::Json PlaceToJson(const KeySpaces::Place& place) {
 }
 
 std::string WhyNoRaftState(const absl::Status& status) {
-  if (absl::IsUnimplemented(status)) return "the store's release does not report Raft state";
   if (absl::IsUnavailable(status) || absl::IsDeadlineExceeded(status)) {
     return "the store does not answer";
   }

@@ -113,17 +113,16 @@ absl::StatusOr<toolkit::Json> DescribeUsage(const Backend& backend, const Login&
 }
 
 // It does not measure, so that a server that hangs keeps a worker for a second at most.
-absl::StatusOr<toolkit::Json> DescribeEncryption(Backend& backend, const env::Clock& clock) {
+absl::StatusOr<toolkit::Json> DescribeEncryption(Backend& backend) {
   ASSIGN_OR_RETURN(client::Admin* const admin, backend.admin());
-  ASSIGN_OR_RETURN(const toolkit::ClusterState state,
-                   toolkit::LoadServersAndBackups(*admin, clock.WallMillis()));
+  ASSIGN_OR_RETURN(const toolkit::ClusterState state, toolkit::LoadServersAndBackups(*admin));
   return toolkit::EncryptionToJson(
       toolkit::GetEncryption(backend.probe(), state, /*measures=*/false), state);
 }
 
-absl::StatusOr<toolkit::Json> DescribeServers(Backend& backend, const env::Clock& clock) {
+absl::StatusOr<toolkit::Json> DescribeServers(Backend& backend) {
   ASSIGN_OR_RETURN(client::Admin* const admin, backend.admin());
-  ASSIGN_OR_RETURN(const auto state, toolkit::LoadServers(*admin, clock.WallMillis()));
+  ASSIGN_OR_RETURN(const auto state, toolkit::LoadServers(*admin));
   std::vector<toolkit::ServerVitals> servers = toolkit::ListServers(state);
   toolkit::LoadVitals(backend.probe(), servers);
   return toolkit::Json{{"servers", toolkit::VitalsToJson(servers)}};
@@ -151,8 +150,8 @@ void AddReportRoutes(Router& router, Backend* backend, const env::Clock* clock) 
   add("/api/plain-locks", [=] { return ListPlainLocks(*backend, *clock); });
   add("/api/gc", [=] { return DescribeGc(*backend); });
   add("/api/backups", [=] { return DescribeBackups(*backend); });
-  add("/api/encryption", [=] { return DescribeEncryption(*backend, *clock); });
-  add("/api/servers", [=] { return DescribeServers(*backend, *clock); });
+  add("/api/encryption", [=] { return DescribeEncryption(*backend); });
+  add("/api/servers", [=] { return DescribeServers(*backend); });
   const auto add_for_users = [&router, backend](const char* path, auto report) {
     router.Add({.method = "GET",
                 .path = path,

@@ -152,8 +152,7 @@ toolkit::Json GcToJson(const gc::v1::GetStatusResponse& status, const toolkit::K
   for (const toolkit::GcNote& note : toolkit::FindGcNotes(status)) {
     notes.push_back({{"text", note.text}, {"needs_attention", note.needs_attention}});
   }
-  return {{"supported", status.supported()},
-          {"automatic", status.automatic()},
+  return {{"automatic", status.automatic()},
           {"yields", status.application().yields_for_ms() != 0 || status.tidb_since_ms() != 0},
           {"notes", std::move(notes)},
           {"has_txn_data", status.has_txn_data()},

@@ -13,6 +13,7 @@ using ::testing::IsEmpty;
 class ClusterHealthTest : public ::testing::Test {
  protected:
   ClusterHealthTest() {
+    state_.version = "0.5.0";
     for (int i = 1; i <= 3; ++i) {
       toolkit::MemberState member;
       member.member.set_name("pd-" + std::to_string(i));
@@ -162,7 +163,8 @@ TEST_F(ClusterHealthTest, ADeadStoreIsNotUp) {
 
 TEST_F(ClusterHealthTest, ClocksAndReleasesThatDifferAreNoted) {
   EXPECT_THAT(toolkit::FindNotes(state_), IsEmpty());
-  state_.stores[0].store.set_git_hash("0.2.0");
+  for (toolkit::StoreState& store : state_.stores) store.store.set_git_hash("0.5.0");
+  state_.stores[0].store.set_git_hash("0.6.0");
   state_.stores[1].store.set_last_heartbeat(1'000'000'000'000);
   state_.stores[1].stats.mutable_interval()->set_end_timestamp(1060);
   state_.stores[2].store.set_last_heartbeat(1'000'000'000'000);
@@ -170,47 +172,36 @@ TEST_F(ClusterHealthTest, ClocksAndReleasesThatDifferAreNoted) {
   EXPECT_THAT(
       toolkit::FindNotes(state_),
       ElementsAre(HasSubstr("the clock of store 2 at s2 is 60 s ahead of PD's"),
-                  "servers older than 0.2.0: store 2 at s2 (0.1.0), store 3 at s3 (0.1.0); the "
-                  "cluster's version stays 0.1.0 until they are upgraded"));
+                  "servers older than 0.6.0: store 2 at s2 (0.5.0), store 3 at s3 (0.5.0); the "
+                  "cluster's version stays 0.5.0 until they are upgraded"));
   EXPECT_THAT(toolkit::FindProblems(state_), IsEmpty());
 }
 
-TEST_F(ClusterHealthTest, AHeartbeatBetweenTwoCallsToPdIsNoWrongClock) {
-  toolkit::StoreState& store = state_.stores[0];
-  store.store.set_last_heartbeat(1'000'000'000'000);
-  store.stats.mutable_interval()->set_end_timestamp(1010);
-  *store.detail.mutable_stats() = store.stats;
-  store.detail.mutable_store()->set_last_heartbeat(1'010'000'000'000);
-  EXPECT_THAT(toolkit::FindNotes(state_), IsEmpty());
-  store.detail.mutable_store()->set_last_heartbeat(1'000'000'000'000);
-  EXPECT_THAT(toolkit::FindNotes(state_), ElementsAre(HasSubstr("10 s ahead of PD's")));
-}
-
 TEST_F(ClusterHealthTest, AnUpgradeEndsWithTheClustersVersion) {
-  for (toolkit::StoreState& store : state_.stores) store.store.set_git_hash("0.2.1");
-  for (toolkit::MemberState& member : state_.members) member.release = "0.2.1";
+  for (toolkit::StoreState& store : state_.stores) store.store.set_git_hash("0.6.1");
+  for (toolkit::MemberState& member : state_.members) member.release = "0.6.1";
   EXPECT_THAT(toolkit::FindNotes(state_), IsEmpty()) << "PD is about to raise it";
   state_.members[0].health = absl::UnavailableError("down");
   EXPECT_THAT(toolkit::FindNotes(state_),
-              ElementsAre("the cluster's version stays 0.1.0 until PD member "
+              ElementsAre("the cluster's version stays 0.5.0 until PD member "
                           "pd-1 runs or is removed"));
   state_.members[0].health = absl::OkStatus();
   state_.is_version_held = true;
   EXPECT_THAT(toolkit::FindNotes(state_),
-              ElementsAre(HasSubstr("the cluster's version is held at 0.1.0: a downgrade is "
-                                    "possible, and what needs the log entries and formats of 0.2.0 "
+              ElementsAre(HasSubstr("the cluster's version is held at 0.5.0: a downgrade is "
+                                    "possible, and what needs the log entries and formats of 0.6.0 "
                                     "is off")));
-  state_.members[0].release = "0.1.0";
+  state_.members[0].release = "0.5.0";
   EXPECT_THAT(
       toolkit::FindNotes(state_),
-      ElementsAre("servers older than 0.2.1: PD member pd-1 (0.1.0); the cluster's version stays "
-                  "0.1.0 until they are upgraded and schedule.raise-cluster-version is "
+      ElementsAre("servers older than 0.6.1: PD member pd-1 (0.5.0); the cluster's version stays "
+                  "0.5.0 until they are upgraded and schedule.raise-cluster-version is "
                   "true"));
   state_.is_version_held = false;
-  state_.version = "0.2.0";
-  state_.members[0].release = "0.2.0";
+  state_.version = "0.6.0";
+  state_.members[0].release = "0.6.0";
   EXPECT_THAT(toolkit::FindNotes(state_),
-              ElementsAre("servers older than 0.2.1: PD member pd-1 (0.2.0)"));
+              ElementsAre("servers older than 0.6.1: PD member pd-1 (0.6.0)"));
 }
 
 TEST_F(ClusterHealthTest, Gaps) {

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <sstream>
 
+#include "common/errors/errors.h"
 #include "tests/client/cli/cli_harness.h"
 
 namespace flotilla::cli {
@@ -32,6 +33,25 @@ TEST(StatusCommandTest, OneStoreForThreeReplicasIsNotWell) {
   EXPECT_FALSE(cli.RunJson({"status"}, ExitCode::kUnhealthy).at("healthy").get<bool>());
 }
 
+TEST(StatusCommandTest, ItNamesTheSameSlowDiskAsDebugServers) {
+  CliHarness cli;
+  const std::string text = "store 2 at s2 takes 40 ms to sync its Raft log";
+  EXPECT_THAT(cli.Run({"debug", "servers"}).out, Not(HasSubstr("Raft log")));
+  cli.steering().health.add_findings()->set_text(text);
+  EXPECT_THAT(cli.Run({"status"}).out, HasSubstr(text));
+  EXPECT_THAT(cli.Run({"debug", "servers"}).out, HasSubstr(text));
+}
+
+TEST(UpgradeCheckTest, ItNamesTheRemedyAtOnceIfTheClusterIsTooOld) {
+  CliHarness cli;
+  cli.probe().refusal = errors::kClusterVersionTooOld.Status("stop all servers");
+  const env::Instant begun = cli.clock().Now();
+  const CliResult result = cli.Run({"upgrade", "check", "--wait", "10m"});
+  EXPECT_NE(result.code, ExitCode::kOk);
+  EXPECT_THAT(result.err, HasSubstr("stop all servers"));
+  EXPECT_EQ(cli.clock().Now(), begun);
+}
+
 TEST(StatusCommandTest, AHotKeyIsShownAsItsUserKnowsIt) {
   CliHarness cli;
   EXPECT_TRUE(cli.RunJson({"status"}).at("hot_keys").empty());
@@ -54,7 +74,7 @@ TEST(StatusCommandTest, ItShowsTheLastBackupAndFailedSchedules) {
   CliHarness cli;
   EXPECT_THAT(cli.Run({"status"}).out, HasSubstr("\nno backup yet; "));
   EXPECT_TRUE(cli.RunJson({"status"}).at("last_backup").is_null());
-  backup::v1::GetJobsResponse& backups = *cli.steering().backups;
+  backup::v1::GetJobsResponse& backups = cli.steering().backups;
   backups.set_now_ms(4 * 3'600'000);
   backup::v1::LastBackup& last = *backups.mutable_jobs()->mutable_last_backup();
   last.set_location("s3://b/prod");
@@ -75,7 +95,7 @@ TEST(StatusCommandTest, ItShowsTheLastBackupAndFailedSchedules) {
 
 TEST(StatusCommandTest, ARedactedBundleLacksTheErrorsOfLogsAndMirrors) {
   CliHarness cli;
-  backup::v1::GetJobsResponse& backups = *cli.steering().backups;
+  backup::v1::GetJobsResponse& backups = cli.steering().backups;
   backups.mutable_jobs()->add_schedules()->mutable_last_log_failure()->set_error("secret");
   backups.add_plans()->set_has_failing_log(true);
   backups.mutable_jobs()->add_mirrors()->add_troubles("the raw keys are not mirrored: secret");

@@ -44,11 +44,6 @@ void FakeCluster::AddStore(uint64_t store_id) {
   AddStoreLocked(store_id);
 }
 
-void FakeCluster::SetRelease(const std::string& release) {
-  MutexLock lock(mutex_);
-  for (auto& [id, store] : stores_) store.set_git_hash(release);
-}
-
 void FakeCluster::SetSteering(FakeSteering* steering) {
   MutexLock lock(mutex_);
   steering_ = steering;

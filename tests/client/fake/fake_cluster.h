@@ -120,8 +120,6 @@ class FakeCluster {
   // status; `region_error` is filled when the store refuses.
   absl::Status Serve(const Request& request, errorpb::Error* region_error);
   uint64_t StoreAt(const std::string& address) const;
-  // Of Flotilla, which all stores run from now on; empty: 0.1.0, which does not name it.
-  void SetRelease(const std::string& release);
   // Who answers flotilla.steering.v1; without it, PD does not know these methods.
   void SetSteering(FakeSteering* steering);
   // The PD method `method`; fills `response`.

@@ -5,6 +5,7 @@
 
 #include "common/base/check.h"
 #include "common/base/coding.h"
+#include "flotilla/gc.pb.h"
 #include "flotilla/keyspace.pb.h"
 #include "flotilla/recovery.pb.h"
 #include "tests/client/fake/fake_cluster.h"
@@ -86,6 +87,10 @@ absl::Status FakeCluster::CallPd(std::string_view method, const google::protobuf
   }
   if (method.starts_with("flotilla.gc") || method.ends_with("GCBarrier")) {
     if (steering != nullptr && steering->on_gc) return steering->on_gc(method, request, response);
+    if (method.ends_with("/GetStatus")) {
+      As<gc::v1::GetStatusResponse>(response)->set_automatic(true);
+      return absl::OkStatus();
+    }
   }
   if (method == "flotilla.audit.v1.AuditLog/GetEntries") {
     if (steering == nullptr) return absl::UnimplementedError(std::string(method));
@@ -94,10 +99,8 @@ absl::Status FakeCluster::CallPd(std::string_view method, const google::protobuf
     return absl::OkStatus();
   }
   if (method == "flotilla.backup.v1.BackupJobs/GetJobs") {
-    if (steering == nullptr || !steering->backups) {
-      return absl::UnimplementedError(std::string(method));
-    }
-    response->CopyFrom(*steering->backups);
+    if (steering == nullptr) return absl::UnimplementedError(std::string(method));
+    response->CopyFrom(steering->backups);
     return absl::OkStatus();
   }
   if (method.starts_with("flotilla.membership")) {
@@ -164,7 +167,7 @@ absl::Status FakeCluster::PdMembersAndStores(std::string_view method,
       member->set_name("pd-" + std::to_string(i));
       member->set_member_id(i);
       member->add_client_urls("http://127.0.0.1:" + std::to_string(2378 + i));
-      member->set_binary_version("0.1.0");
+      member->set_binary_version("8.5.0");
     }
     *out->mutable_leader() = out->members(0);
     return absl::OkStatus();

@@ -72,17 +72,13 @@ absl::Status FakeSteering::Call(std::string_view method, const Message& request,
                  To<v1::StartOperatorResponse>(response)->mutable_operator_());
   }
   if (method == "GetOperatorPreview") {
-    if (!preview.has_value()) return absl::UnimplementedError(std::string(method));
-    if (preview->ok()) *To<v1::StartOperatorResponse>(response)->mutable_operator_() = **preview;
-    return preview->status();
+    if (preview.ok()) *To<v1::StartOperatorResponse>(response)->mutable_operator_() = *preview;
+    return preview.status();
   }
   if (method == "GetOperators") {
     const auto& asked = To<v1::GetOperatorsRequest>(request);
     Look(asked, To<v1::GetOperatorsResponse>(response));
-    if (asked.with_plan() && plan.has_value()) {
-      plan_after_region = asked.plan_after_region();
-      *To<v1::GetOperatorsResponse>(response)->mutable_plan() = *plan;
-    }
+    if (asked.with_plan()) *To<v1::GetOperatorsResponse>(response)->mutable_plan() = plan;
     return absl::OkStatus();
   }
   if (method == "CancelOperator") {
@@ -350,6 +346,7 @@ absl::Status FakeSteering::CallSettings(std::string_view method, const Message& 
     const int64_t pause_ms = static_cast<int64_t>(asked.pause_seconds()) * 1000;
     // One that is off stays so when the pause is over.
     scheduler.set_enabled(asked.resume() || (scheduler.enabled() && pause_ms > 0));
+    scheduler.set_pause_left_ms(pause_ms);
     scheduler.set_paused_until_ms(pause_ms > 0 ? wall_ms + pause_ms : 0);
     *To<v1::SetSchedulerResponse>(response)->mutable_scheduler() = scheduler;
   } else if (method == "GetPlacementRules") {

@@ -9,7 +9,6 @@
 #include <deque>
 #include <functional>
 #include <map>
-#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -51,11 +50,9 @@ class FakeSteering {
   std::vector<uint64_t> started;
   // "METHOD CALLER_ID" of the requests that have one.
   std::vector<std::string> claims;
-  // Of GetOperators (none: this PD is too old for it), and the cursor of the last request.
-  std::optional<steering::v1::OperatorPlan> plan;
-  uint64_t plan_after_region = 0;
-  // The answer to GetOperatorPreview. None: this PD is too old for it.
-  std::optional<absl::StatusOr<steering::v1::Operator>> preview;
+  // The answers to GetOperators and GetOperatorPreview.
+  steering::v1::OperatorPlan plan;
+  absl::StatusOr<steering::v1::Operator> preview = steering::v1::Operator();
 
   // False: this PD does not know how much lies in regions.
   // That the placement rules ask for.
@@ -74,8 +71,8 @@ class FakeSteering {
   // Answers the calls about garbage collection.
   std::function<absl::Status(std::string_view method, const Message&, Message*)> on_gc;
 
-  // The answer to GetJobs. None: this PD is too old for it.
-  std::optional<backup::v1::GetJobsResponse> backups{std::in_place};
+  // The answer to GetJobs.
+  backup::v1::GetJobsResponse backups;
 
   // The oldest first.
   std::vector<audit::v1::Entry> audit_log;

@@ -8,9 +8,9 @@
  * @typedef {{id: number, address: string, state: string, healthy: boolean, release: string,
  *   peers: number, leaders: number, capacity_bytes: number, available_bytes: number,
  *   used_bytes: number, disk_full: boolean, labels?: Record<string, string>, reads: number,
- *   writes: number, p99_ms: number | null, errors: number | null, down: boolean,
+ *   writes: number, p99_ms: number | null, errors: number, down: boolean,
  *   error_kinds: Record<string, number>, started_at_ms: number, slow_score: number,
- *   reports_load: boolean, region_weight?: number, leader_weight?: number}} Store A store that is
+ *   reports_load: boolean, region_weight: number, leader_weight: number}} Store A store that is
  *   neither `healthy` nor `down` reports to PD, but the web server cannot reach it.
  * @typedef {{name: string, address: string, leader: boolean, healthy: boolean,
  *   release: string}} Member

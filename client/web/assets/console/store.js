@@ -28,17 +28,13 @@ function labelsOf({ labels }) {
 }
 
 /**
- * What the charts of these stores leave out or count wrongly.
+ * What the charts of these stores leave out.
  * @param {Store[]} stores
  */
 export function loadNote(stores) {
-  const old = stores.filter((store) => store.healthy && store.errors === null);
-  const hidden = stores.filter((store) => !hasLoad(store) && !store.down);
-  const ids = (/** @type {Store[]} */ some) => some.map((store) => store.id).join(", ");
-  return old.length + hidden.length > 0 && h("p.note.warn", { key: "load" },
-    old.length > 0 && `Stores before release 0.3.0 (${ids(old)}) report no errors, and their ` +
-      "throughput and latency may include requests that they refused. ",
-    hidden.length > 0 && `The load of stores that do not answer (${ids(hidden)}) is not counted.`);
+  const hidden = stores.filter((store) => !hasLoad(store) && !store.down).map((store) => store.id);
+  return hidden.length > 0 && h("p.note.warn", { key: "load" },
+    `The load of stores that do not answer (${hidden.join(", ")}) is not counted.`);
 }
 
 export function storesCard() {
@@ -52,7 +48,7 @@ export function storesCard() {
     whole(store.peers),
     hasLoad(store) ? whole(store.reads) : NONE,
     hasLoad(store) ? whole(store.writes) : NONE,
-    hasLoad(store) && store.errors !== null ? whole(store.errors) : NONE,
+    hasLoad(store) ? whole(store.errors) : NONE,
     latency(store.p99_ms),
     size(store.used_bytes),
     diskCell(store),
@@ -80,17 +76,15 @@ function summaryCard(store, regions) {
       ["Files", size(store.used_bytes)],
       ["Disk", diskCell(store)],
       ["Slow score", store.slow_score ? `${store.slow_score} of 100` : NONE],
-      ["Weights", store.region_weight === undefined ? NONE
-        : `data ${store.region_weight}, leaders ${store.leader_weight}`],
+      ["Weights", `data ${store.region_weight}, leaders ${store.leader_weight}`],
       ["Labels", Object.keys(store.labels || {}).length ? labelsOf(store) : NONE],
     ]));
 }
 
 /** @param {Store} store */
 function errorsCard(store) {
-  const { errors, error_kinds: kinds } = store;
-  const ifEmpty = !hasLoad(store) ? "The store does not answer."
-    : errors === null ? "The store's release does not report errors." : "None since it started.";
+  const { error_kinds: kinds } = store;
+  const ifEmpty = hasLoad(store) ? "None since it started." : "The store does not answer.";
   return card("Errors by kind", "some follow every split and change of a leader",
     table(["Kind", ">Per second"], Object.entries(kinds).map(([kind, rate]) =>
       [kind, h("code", {}, kind), h(rate ? "strong" : "span.muted", {}, compact(rate))]), ifEmpty));

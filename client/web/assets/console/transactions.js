@@ -15,7 +15,7 @@ import {
  *   failures: {from: string, to: string, error: string}[], cut_at?: string}} Survey
  * @typedef {{ts: string, age_ms: number}} Point
  * @typedef {Point & {id: string, caller: string, ttl_seconds?: number}} Barrier
- * @typedef {{supported: boolean, automatic: boolean, has_txn_data: boolean, retention_ms: number,
+ * @typedef {{automatic: boolean, has_txn_data: boolean, retention_ms: number,
  *   lag_ms: number, txn_safe_point: Point | null, gc_safe_point: Point | null,
  *   collected_point: Point | null, barriers: Barrier[], barrier_count: number,
  *   unresolved: string[], unresolved_count: number, yields: boolean,
@@ -82,7 +82,6 @@ function lockCards(survey) {
 
 /** @param {Gc} gc */
 function modeOf(gc) {
-  if (!gc.supported) return badge("warn", "needs the cluster version 0.2.0");
   if (!gc.automatic) return badge("warn", "automatic GC is off");
   if (gc.yields) return badge("warn", "driven by an application");
   return gc.has_txn_data ? badge("ok", "automatic") : badge("", "idle: no transactional data");

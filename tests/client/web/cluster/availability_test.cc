@@ -139,18 +139,6 @@ TEST_F(AvailabilityTest, StoresThatOnlyPdReachesAreNoOutage) {
   EXPECT_THAT(FindProblems(state_), ::testing::Contains(HasSubstr("still reports to PD")).Times(5));
 }
 
-TEST_F(AvailabilityTest, AnOldStoreRunsIfItsHeartbeatIsNewerThanTheFailure) {
-  StoreState& store = FailChecks(2, 0);
-  FailChecks(3, 5000);
-  store.detail.clear_ping_age_ms();
-  store.silent_ms = 4000;
-  EXPECT_EQ(LookAfterMs(0).regions(), 1u);
-  store.silent_ms = 100;
-  EXPECT_EQ(LookAfterMs(6000).regions(), 0u);
-  store.silent_ms = 12'000;
-  EXPECT_EQ(LookAfterMs(12'000).regions(), 1u);
-}
-
 TEST_F(AvailabilityTest, AnElectionIsAnOutageOnlyIfItLasts) {
   for (int election = 0; election < 3; ++election) {
     for (const uint64_t store : {2, 3}) ReportLeaderless(store, {2});
@@ -169,7 +157,7 @@ TEST_F(AvailabilityTest, PdKnowsTheLeaderOnlyIfNoReplicaReports) {
   state_.regions[1].clear_leader();
   LookAfterMs(0);
   EXPECT_THAT(LookAfterMs(5000).no_leader, IsEmpty());
-  for (const uint64_t store : {1, 2, 3}) watch_.OnLoad(store, inspection::v1::GetLoadResponse());
+  for (const uint64_t store : {1, 2, 3}) watch_.OnLoad(store, absl::DeadlineExceededError(""));
   LookAfterMs(0);
   EXPECT_THAT(LookAfterMs(5000).no_leader, ElementsAre(2));
 }

@@ -49,13 +49,6 @@ TEST_F(ChangeRoutesTest, APreviewShowsTheStepsOrTheRefusalOfPd) {
   EXPECT_TRUE(server_.steering().started.empty());
 }
 
-TEST_F(ChangeRoutesTest, AnOldPdStartsNothingForAPreviewAndThePageSaysWhatIsUnknown) {
-  const nlohmann::json preview = Post("1/transfer-leader/preview", R"({"to":2})").Json();
-  EXPECT_EQ(preview.at("effects"), nlohmann::json::array());
-  EXPECT_THAT(preview.at("warnings").at(0).get<std::string>(), ::testing::HasSubstr("too old"));
-  EXPECT_TRUE(server_.steering().started.empty());
-}
-
 TEST_F(ChangeRoutesTest, AChangeWithoutAnAnswerIsUndetermined) {
   server_.steering().refusals.push_back(absl::DeadlineExceededError("no answer"));
   const testing::Reply reply = Post("1/transfer-leader", R"({"to":2})");

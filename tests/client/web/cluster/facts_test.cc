@@ -95,14 +95,14 @@ TEST(KeySpacesTest, TheBoundariesOfApiV1ShowWhetherItIsTransactional) {
 TEST(LoadMeterTest, RatesAndQuantilesAreOfTheLastInterval) {
   LoadMeter meter;
   meter.OnReport(ReadsAt(1000, {500, 0, 500}));
-  EXPECT_EQ(meter.LoadOf({}).reads.total, 0);
+  EXPECT_EQ(meter.load().reads.total, 0);
   meter.OnReport(ReadsAt(3000, {680, 20, 500}));
-  const RequestRates reads = meter.LoadOf({}).reads;
+  const RequestRates reads = meter.load().reads;
   EXPECT_EQ(reads.total, 100);
   EXPECT_NEAR(*reads.Quantile(0.45), 0.0005, 1e-9);
   EXPECT_NEAR(*reads.Quantile(0.99), 0.0019, 1e-9);
   meter.OnReport(ReadsAt(4000, {900, 0, 0}));
-  EXPECT_EQ(meter.LoadOf({}).reads.total, 0) << "the store has restarted";
+  EXPECT_EQ(meter.load().reads.total, 0) << "the store has restarted";
 }
 
 TEST(LoadMeterTest, AMissedReportLeavesTheLoadUnknownUntilTheNextOne) {
@@ -112,20 +112,7 @@ TEST(LoadMeterTest, AMissedReportLeavesTheLoadUnknownUntilTheNextOne) {
   EXPECT_TRUE(meter.has_failed());
   meter.OnReport(ReadsAt(3000, {200, 0, 0}));
   EXPECT_FALSE(meter.has_failed());
-  EXPECT_EQ(meter.LoadOf({}).reads.total, 100);
-}
-
-TEST(LoadMeterTest, AnOldStoreIsMeasuredByItsHeartbeats) {
-  PdReport report = ReportOfStores(3);
-  toolkit::StoreState& store = report.state.stores[0];
-  store.stats.set_keys_read(500);
-  store.stats.mutable_interval()->set_end_timestamp(10);
-  report.state.figures[7].set_read_keys_per_second(50);
-  LoadMeters meters;
-  meters[1].OnReport(absl::UnimplementedError(""));
-  EXPECT_EQ(meters[1].LoadOf(store).reads.total, 50);
-  EXPECT_EQ(meters[1].LoadOf(store).reads.Quantile(0.5), std::nullopt);
-  EXPECT_EQ(BusyRegionsToJson(report.state, meters)[0]["reads"], 50);
+  EXPECT_EQ(meter.load().reads.total, 100);
 }
 
 TEST(LoadMeterTest, ARegionIsHotIfItStandsOut) {
@@ -175,17 +162,13 @@ TEST(LoadMeterTest, TheOnlyRegionOfASpaceIsNotHot) {
 TEST(LoadMeterTest, ErrorsFollowTheReleasedColumnsOfASample) {
   LoadMeter meter;
   inspection::v1::GetLoadResponse load = ReadsAt(1000, {0, 0, 0});
-  meter.OnReport(load);
-  EXPECT_TRUE(meter.hides_errors());
   load.mutable_errors()->set_writes(10);
   meter.OnReport(load);
   load.set_uptime_ms(3000);
   load.mutable_errors()->set_writes(410);
   (*load.mutable_errors()->mutable_kinds())["not_leader"] = 400;
   meter.OnReport(load);
-  EXPECT_FALSE(meter.hides_errors());
-  EXPECT_EQ(toolkit::DumpJson(SampleToJson(5, meter.LoadOf({}))),
-            "[5,0,0,null,null,null,null,0,200]");
+  EXPECT_EQ(toolkit::DumpJson(SampleToJson(5, meter.load())), "[5,0,0,null,null,null,null,0,200]");
   EXPECT_EQ(meter.errors().at("not_leader"), 200);
 }
 
@@ -281,9 +264,6 @@ TEST(AdviceTest, ANoteSaysWhatThePlanLacks) {
   PdReport report = ReportOfStores(4);
   EXPECT_EQ(PlanNote(report), "PD has not been asked yet.");
   report.is_complete = true;
-  EXPECT_THAT(PlanNote(report), HasSubstr("too old")) << "PD 0.1.0 has no plan";
-  report.operators.mutable_plan();
-  EXPECT_THAT(PlanNote(report), HasSubstr("too old")) << "PD 0.2.0 plans for one batch";
   report.operators.mutable_plan()->set_counted_at_ms(-1);
   EXPECT_THAT(PlanNote(report), HasSubstr("still counting"));
   report.operators.mutable_plan()->set_counted_at_ms(1000);
@@ -328,8 +308,6 @@ TEST(AdviceTest, AnOperatorIsBlockedByTheStoresThatItNeeds) {
   EXPECT_EQ(blocker_without(40), "store 40 does not answer");
   op->set_steps_done(1);
   EXPECT_EQ(blocker_without(2), "") << "a replica is removed without its store";
-  op->clear_step_details();
-  EXPECT_EQ(blocker_without(2), "") << "PD 0.2.0 sends no details";
   EXPECT_EQ(blocker_without(1), "its leader's store 1 does not answer");
 }
 

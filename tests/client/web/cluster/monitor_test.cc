@@ -44,7 +44,7 @@ class ScriptedServers final : public cli::testing::FakeProbe {
                   pdclient::Callback<GetReplicaResponse> done) override {
     ++calls;
     if (address == hanging) return;
-    if (address == old) return std::move(done)(absl::UnimplementedError(""));
+    if (address == refusing) return std::move(done)(absl::PermissionDeniedError("refused"));
     GetReplicaResponse replica;
     replica.set_uptime_ms(uptime_ms());
     replica.set_last_index(50);
@@ -62,7 +62,7 @@ class ScriptedServers final : public cli::testing::FakeProbe {
 
   int calls = 0;
   std::string hanging;
-  std::string old;
+  std::string refusing;
   std::vector<pdclient::StatusCallback> hung;
 
  private:
@@ -148,15 +148,15 @@ class MonitorTest : public ::testing::Test {
   Monitor monitor_{{[this] { return &admin_; }, &servers_, &clock_, &metrics_}};
 };
 
-TEST_F(MonitorTest, ShowsThePlanOfPdAndFollowsItsCursor) {
-  steering_.plan.emplace().add_operators()->set_desc("balance-leader");
-  steering_.plan->set_next_after_region(300);
+TEST_F(MonitorTest, ShowsThePlanOfPd) {
+  steering_.plan.add_operators()->set_desc("balance-leader");
+  steering_.plan.set_counted_at_ms(-1);
   Open(page_);
   RunFor(seconds(2));
   EXPECT_EQ(page_.state["scheduling"]["planned"][0]["what"], "balance-leader");
-  EXPECT_EQ(steering_.plan_after_region, 300u);
-  EXPECT_THAT(page_.state["scheduling"]["plan_note"].get<std::string>(), HasSubstr("Upgrade PD"));
-  steering_.plan->set_counted_at_ms(steering_.wall_ms);
+  EXPECT_THAT(page_.state["scheduling"]["plan_note"].get<std::string>(),
+              HasSubstr("still counting"));
+  steering_.plan.set_counted_at_ms(steering_.wall_ms);
   RunFor(seconds(2));
   EXPECT_EQ(page_.state["scheduling"]["plan_note"], "");
 }
@@ -271,9 +271,9 @@ TEST_F(MonitorTest, KeepsTheLastStateAndChecksStoresWhilePdFails) {
   EXPECT_EQ(page_.state["status"]["error"], "");
 }
 
-TEST_F(MonitorTest, ARegionShowsLagAndRatesAlsoWithAnOldAndAHangingStore) {
+TEST_F(MonitorTest, ARegionShowsLagAndRatesAlsoWithARefusingAndAHangingStore) {
   RunFor(seconds(1));
-  servers_.old = AddressOf(2);
+  servers_.refusing = AddressOf(2);
   servers_.hanging = AddressOf(3);
   monitor_.WatchRegion(RegionId(1), page_.viewer());
   RunFor(seconds(4));
@@ -281,7 +281,7 @@ TEST_F(MonitorTest, ARegionShowsLagAndRatesAlsoWithAnOldAndAHangingStore) {
   ASSERT_EQ(replicas.size(), 3u);
   EXPECT_EQ(replicas[0]["raft"]["role"], "leader");
   EXPECT_EQ(replicas[0]["messages"]["append"]["rate"], 10);
-  EXPECT_EQ(replicas[1]["error"], "the store's release does not report Raft state");
+  EXPECT_EQ(replicas[1]["error"], "refused");
   EXPECT_EQ(replicas[1]["lag"], 0);
   EXPECT_EQ(replicas[2]["error"], "the store does not answer");
   EXPECT_EQ(replicas[2]["lag"], 7);
