@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "common/base/release.h"
 #include "common/errors/errors.h"
 #include "common/pdclient/waiter.h"
@@ -17,8 +18,11 @@ constexpr env::Duration kFoundingPause = std::chrono::milliseconds(100);
 constexpr int kFoundingAttempts = 50;
 
 absl::Status CheckClusterVersion(std::string_view version) {
+  const absl::Status floor = CheckFloor("the cluster has version", version);
+  if (floor.ok()) return absl::OkStatus();
   return errors::Named(errors::kClusterVersionTooOld.name,
-                       CheckFloor("the cluster has version", version));
+                       absl::FailedPreconditionError(absl::StrCat(
+                           floor.message(), "; or use the client of the cluster's release")));
 }
 
 // A PD of release 0.5.0 founds its cluster at this version, and raises it within seconds.

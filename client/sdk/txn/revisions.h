@@ -23,7 +23,7 @@ void ReadRevised(TxnClient& client, Timestamp version, const std::vector<std::st
                  Callback<RevisedPairs> callback);
 
 // The commit is a conflict if another transaction has written to the range since this one began,
-// even an equal value. Like Transaction::Expect it takes no lock. It needs cluster version 0.3.0.
+// even an equal value. Like Transaction::Expect it takes no lock.
 absl::Status ExpectUnchanged(Transaction& txn, const KeyRange& range);
 // Each Transaction::Expect also fails if an equal value was written since the transaction began.
 void ExpectRevisionsToo(Transaction& txn);

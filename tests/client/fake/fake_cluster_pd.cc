@@ -103,6 +103,8 @@ absl::Status FakeCluster::CallPd(std::string_view method, const google::protobuf
     response->CopyFrom(steering->backups);
     return absl::OkStatus();
   }
+  // Every call is allowed, and no keyspace or cluster has had a predecessor.
+  if (method.ends_with("/CheckCall") || method.ends_with("/GetSuccession")) return absl::OkStatus();
   if (method.starts_with("flotilla.membership")) {
     if (steering == nullptr) return absl::UnimplementedError(std::string(method));
     return steering->membership.Call(method, request, response);

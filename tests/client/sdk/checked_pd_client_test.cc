@@ -1,4 +1,5 @@
 // A connection to a PD on loopback whose cluster version the test chooses.
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <atomic>
@@ -92,7 +93,11 @@ class CheckedPdClientTest : public ::testing::Test {
   void ExpectRefusal(const absl::Status& status, const std::string& version) const {
     EXPECT_TRUE(absl::IsFailedPrecondition(status)) << status;
     EXPECT_TRUE(errors::Is(status, errors::kClusterVersionTooOld)) << status;
-    EXPECT_EQ(status.message(), CheckFloor("the cluster has version", version).message());
+    for (const std::string& part :
+         {"the cluster has version " + version, "needs " + floor_, FullStopRemedy(),
+          std::string("or use the client of the cluster's release")}) {
+      EXPECT_THAT(std::string(status.message()), ::testing::HasSubstr(part));
+    }
     EXPECT_EQ(pd_.store_calls, 0);
   }
 
