@@ -58,7 +58,7 @@ class Record:
 
     def __init__(self, path: pathlib.Path, **patterns: str) -> None:
         self.path = path
-        self.header = "# .ci/run writes this file; commit it with your change.\n# " + "\t".join(patterns) + "\n"
+        self.header = "# .ci/run writes this file; docs/internals/ci.md explains it.\n# " + "\t".join(patterns) + "\n"
         self.row = re.compile(r"(?!#)" + r"\s+".join(f"({pattern})" for pattern in patterns.values()))
 
     def read(self) -> dict[str, Sequence[str]]:
@@ -67,6 +67,7 @@ class Record:
 
     def update(self, changes: Mapping[str, Sequence[str]]) -> None:
         """An empty row is removed. Several runs may update the file at the same time, and any may be stopped."""
+        self.path.parent.mkdir(parents=True, exist_ok=True)
         folder = os.open(self.path.parent, os.O_RDONLY)
         try:
             fcntl.flock(folder, fcntl.LOCK_EX)
@@ -76,3 +77,20 @@ class Record:
             temporary.replace(self.path)
         finally:
             os.close(folder)
+
+
+class Records:
+    """A table as it was committed with the last release, and what has been added on this machine since."""
+
+    def __init__(self, root: pathlib.Path, name: str, **patterns: str) -> None:
+        # All clones share the local table. That is safe, because a row has the hashes of the files that it is about.
+        cache = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache")
+        self.local = Record(cache / "flotilla/ci" / name, **patterns)
+        self.published = Record(root / ".ci" / name, **patterns)
+
+    def rows(self, key: str) -> list[Sequence[str]]:
+        """The local row comes first."""
+        return [table[key] for table in (self.local.read(), self.published.read()) if key in table]
+
+    def publish(self, rows: Mapping[str, Sequence[str]]) -> None:
+        self.published.update({**dict.fromkeys(self.published.read(), ()), **rows})

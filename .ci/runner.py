@@ -2,7 +2,7 @@
 
 Without arguments it runs the gate. A long step is stale if its inputs have changed since it passed. Long steps test a copy
 of the working files in build-ci/, so you can go on editing. Stopping a run loses only the step that was running.
-Results go into .ci/*.tsv: commit them with your change.
+Results are kept in ~/.cache/flotilla/ci, for all clones. .ci/*.tsv has those of the last release.
 
 A step that lacks an input from outside the repository, such as Docker, is listed as "not run".
 The exit code is 1 if a step failed, and with --full also if one was not run.
@@ -22,7 +22,7 @@ from typing import NamedTuple
 
 import execution
 from execution import Outcome, Result
-from record import Files, Record, Repository, digest
+from record import Files, Records, Repository, digest
 from steps import ANALYSIS, BUILD, GATE, LONG, PRODUCT, ROOT, Step, select, source_folders
 
 
@@ -44,9 +44,9 @@ class Runner:
 
     def __init__(self, root: pathlib.Path, options: argparse.Namespace) -> None:
         self.repository = Repository(root)
-        self.passed = Record(root / ".ci/passed.tsv", step=r"\S+", result="passed|failed|waived", inputs=r"\S+", product=r"\S+",
-                             minutes=r"-|\d+\.\d")
-        self.analysed = Record(root / ".ci/analysed.tsv", folder=r"\S+", sources="[0-9a-f]{16}")
+        self.passed = Records(root, "passed.tsv", step=r"\S+", result="passed|failed|waived", inputs=r"\S+", product=r"\S+",
+                              minutes=r"-|\d+\.\d")
+        self.analysed = Records(root, "analysed.tsv", folder=r"\S+", sources="[0-9a-f]{16}")
         self.tree = self.repository.snapshot()
         self.files = self.repository.files(self.tree)
         self.product = digest(select(self.files, PRODUCT))
@@ -57,7 +57,20 @@ class Runner:
         self.builds: dict[pathlib.Path, Outcome] = {}
 
     def entry(self, step: Step) -> Entry:
-        return Entry(*self.passed.read().get(step.name, ()))
+        """The result that fits the working files best; of two that fit equally, the local one."""
+        inputs = step.digest(self.files)
+        entries = [Entry(*row) for row in self.passed.rows(step.name)] or [Entry()]
+        return max(entries, key=lambda one: (one.inputs == inputs, one.inputs == inputs and one.product == self.product))
+
+    def clean_folders(self) -> dict[str, Sequence[str]]:
+        """The folders in whose present files clang-tidy has found nothing."""
+        tables = self.analysed.local.read(), self.analysed.published.read()
+        return {folder: row for folder, row in folder_digests(self.files).items()
+                if any(table.get(folder) == row for table in tables)}
+
+    def publish(self, steps: Sequence[Step]) -> None:
+        self.passed.publish({step.name: self.entry(step) for step in steps if self.passed.rows(step.name)})
+        self.analysed.publish(self.clean_folders())
 
     def state(self, step: Step) -> str:
         entry = self.entry(step)
@@ -74,7 +87,7 @@ class Runner:
         best = self.entry(step).minutes
         if minutes < (math.inf if best == "-" else float(best)):
             best = f"{minutes:.1f}"
-        self.passed.update({step.name: Entry(result, step.digest(self.files), self.product, best)})
+        self.passed.local.update({step.name: Entry(result, step.digest(self.files), self.product, best)})
 
     def table(self, steps: Sequence[Step]) -> str:
         minutes = [self.entry(step).minutes for step in steps]
@@ -102,7 +115,7 @@ class Runner:
     def run_gate(self, steps: Sequence[Step]) -> None:
         root = self.repository.root
         current = folder_digests(self.files)
-        clean = self.analysed.read() if self.base is None else folder_digests(self.base)
+        clean = self.clean_folders() if self.base is None else folder_digests(self.base)
         changed = {folder: sources for folder, sources in source_folders(self.files).items()
                    if current[folder] != clean.get(folder)}
         paths = sorted(path for sources in changed.values() for path in sources)
@@ -120,8 +133,8 @@ class Runner:
         elif self.run(analysis, root).outcome is Outcome.PASSED:
             # If a folder was edited meanwhile, it is unknown which of its states was analysed.
             after = folder_digests(self.repository.files(self.repository.snapshot()))
-            self.analysed.update({folder: () for folder in clean if folder not in current})
-            self.analysed.update({folder: current[folder] for folder in changed if after.get(folder) == current[folder]})
+            self.analysed.local.update({folder: () for folder in self.analysed.local.read() if folder not in current})
+            self.analysed.local.update({folder: current[folder] for folder in changed if after.get(folder) == current[folder]})
 
     def run_long(self, steps: Sequence[Step], is_wanted: Callable[[Step], bool]) -> None:
         wanted = list(filter(is_wanted, steps))
@@ -150,6 +163,9 @@ class Runner:
 def run_selected(options: argparse.Namespace, runner: Runner, gate: Sequence[Step], long: Sequence[Step]) -> None:
     if options.status:
         print(runner.table(long))
+    elif options.publish_records:
+        runner.publish(long)
+        print(runner.table(long), "Commit .ci/passed.tsv and .ci/analysed.tsv with the release.", sep="\n")
     elif options.waive:
         named = [step for step in long if step.name in options.steps]
         for step in named:
@@ -181,6 +197,7 @@ def parse_options(words: Sequence[str], gate: Sequence[Step], long: Sequence[Ste
     mode.add_argument("--full", action="store_true", help="for a release: the gate, and all steps not passed by this product")
     mode.add_argument("--status", action="store_true", help="list the long steps with their states")
     mode.add_argument("--waive", action="store_true", help="record that the changes so far do not concern the named long steps")
+    mode.add_argument("--publish-records", action="store_true", help="for a release: write the results into .ci/*.tsv")
     parser.add_argument("--base", metavar="COMMIT", help="for clang-tidy and --affected, only changes since this commit count")
     parser.add_argument("--clone", metavar="NAME", help="run the named long steps in build-ci-NAME/, beside another run")
     parser.add_argument("--dry-run", action="store_true", help="print the commands instead of running them")
@@ -192,6 +209,8 @@ def parse_options(words: Sequence[str], gate: Sequence[Step], long: Sequence[Ste
             parser.error(f"there is no step {name}; the steps are {', '.join(known)}")
     if options.steps and (options.affected or options.full or options.status):
         parser.error("names of steps cannot be combined with --affected, --full or --status")
+    if options.publish_records and (options.steps or options.base or options.dry_run):
+        parser.error("--publish-records takes no steps and no other options")
     if options.waive and (not named_long or named_long != set(options.steps) or options.dry_run or options.clone):
         parser.error("--waive takes the names of long steps, and nothing else")
     if options.base and (options.full or options.status or (options.steps and ANALYSIS.name not in options.steps)):

@@ -29,6 +29,7 @@ class CheckoutTest(unittest.TestCase):
         self.root = self.scratch / "checkout"
         self.log = self.scratch / "log"
         self.repository = Repository(self.root)
+        self.move_to_machine("first")
         self.write(".ci/steps", "")
         self.write(".gitignore", "/build*/\n")
         self.script("tests/run", f"echo build >>{self.log}; test ! -e broken")
@@ -48,10 +49,13 @@ class CheckoutTest(unittest.TestCase):
 
     def commit(self):
         self.repository.git("add", "-A")
-        self.repository.git("-c", "user.name=test", "-c", "user.email=test@localhost", "commit", "-qm", "change")
+        self.repository.git("-c", "user.name=test", "-c", "user.email=test@localhost", "commit", "--allow-empty", "-qm", "change")
 
     def step(self, name, script="true", **options):
         return Step(name, "", shlex.join(["sh", "-c", f"echo {name} >>{self.log}; {script}"]), **options)
+
+    def move_to_machine(self, name):
+        self.enterContext(mock.patch.dict(os.environ, XDG_CACHE_HOME=str(self.scratch / name)))
 
     def move_to_shallow_clone(self):
         self.commit()
@@ -224,9 +228,59 @@ class LongStepsTest(CheckoutTest):
 
     def test_options_that_would_be_ignored_are_refused(self):
         for words in ("--waive", "--waive tests", "--affected tests", "--status --base HEAD", "tests --base HEAD", "unknown",
-                      "--clone second tests", "--clone second --status", "--clone ../second fuzz"):
+                      "--clone second tests", "--clone second --status", "--clone ../second fuzz",
+                      "--publish-records fuzz", "--publish-records --dry-run", "--publish-records --base HEAD"):
             with self.assertRaises(SystemExit, msg=words), contextlib.redirect_stderr(io.StringIO()):
                 self.ci(*words.split())
+
+
+class RecordsTest(CheckoutTest):
+    def setUp(self):
+        super().setUp()
+        self.gate = [ANALYSIS]
+        self.long = [self.step("asan", f"test ! -e {self.scratch}/finding", inputs="store"), self.step("fuzz", inputs="pd")]
+        for name in "store/a.cc", "pd/b.cc":
+            self.write(name, name)
+        self.commit()
+        self.assertEqual(self.ci("--full"), ["clang-tidy --if-compiled pd/b.cc store/a.cc", "asan", "fuzz"])
+
+    def test_a_run_changes_no_file_and_serves_only_the_clones_of_its_machine(self):
+        self.assertEqual(self.repository.git("status", "--short"), "")
+        self.move_to_shallow_clone()
+        self.assertEqual(self.ci("--full"), [])
+        self.move_to_machine("second")
+        self.assertEqual(len(self.ci("--full")), 3)
+
+    def test_another_machine_starts_from_the_records_of_the_release(self):
+        self.assertEqual(self.ci("--publish-records"), [])
+        self.move_to_shallow_clone()
+        self.move_to_machine("second")
+        self.assertEqual(self.ci("--full"), [])
+        self.write("pd/b.cc", "edited")
+        self.assertEqual([self.ci(), self.ci("--affected")], [["clang-tidy --if-compiled pd/b.cc"], ["fuzz"]])
+        self.assertEqual(self.repository.git("diff", "--name-only"), "pd/b.cc")
+
+    def test_older_local_results_do_not_hide_those_of_a_release(self):
+        self.move_to_machine("second")
+        self.write("pd/b.cc", "edited")
+        self.ci("--full")
+        self.ci("--publish-records")
+        self.move_to_machine("first")
+        self.assertEqual(self.ci("--full"), [])
+
+    def test_a_local_failure_counts_although_the_release_has_passed(self):
+        self.ci("--publish-records")
+        (self.scratch / "finding").touch()
+        self.ci("asan", code=1)
+        self.assertEqual(self.ci("--affected", code=1), ["asan"])
+
+    def test_the_records_of_a_release_keep_no_step_or_folder_that_is_gone(self):
+        self.ci("--publish-records")
+        self.long.pop()
+        (self.root / "pd/b.cc").unlink()
+        self.ci("--publish-records")
+        for name, kept in ("passed", "asan"), ("analysed", "store"):
+            self.assertEqual(re.findall(r"^\w+", (self.root / f".ci/{name}.tsv").read_text(), re.M), [kept])
 
 
 class ExecutionTest(unittest.TestCase):
