@@ -26,6 +26,8 @@
 
 namespace flotilla::store {
 
+namespace txnpb = flotilla::txn::v1;
+
 class ErasureCheck {
  public:
   // All must outlive it.
