@@ -89,13 +89,6 @@ bool Cover(backup::v1::Fence& fence, const KeyRange& range) {
   return true;
 }
 
-multiraft::Proposal ProposalOf(std::string command, bool adds_data) {
-  multiraft::Proposal proposal;
-  proposal.command = std::move(command);
-  proposal.adds_data = adds_data;
-  return proposal;
-}
-
 }  // namespace
 
 BackupApi::BackupApi(const KvDependencies& store, const KvLimits& limits, const Parts& parts)
@@ -131,7 +124,10 @@ void BackupApi::AddMethods(Methods& methods) {
                  return request.has_wanted() && !request.range().start_key().empty();
                }});
   methods.Add(&BackupApi::Import, this,
-              {"flotilla.backup.v1.Backups/Import", auth::kAdmins, WorkClass::kControl});
+              {.name = "flotilla.backup.v1.Backups/Import",
+               .callers = auth::kAdmins,
+               .work = WorkClass::kControl,
+               .adds_data = Always});
 }
 
 void BackupApi::Export(const backup::v1::ExportRequest& request,
@@ -213,8 +209,10 @@ void BackupApi::ChangeFenceOf(const RegionViewPtr& view, const backup::v1::Fence
     if (!status.ok() || command.empty()) {
       return Reply(WithoutDataLoss(status), response, std::move(done));
     }
-    runner_.Propose(request.context(), *view, ProposalOf(std::move(command), false), response,
-                    std::move(done), [&request, response](const multiraft::Applied&) {
+    multiraft::Proposal proposal;
+    proposal.command = std::move(command);
+    runner_.Propose(request.context(), *view, std::move(proposal), response, std::move(done),
+                    [&request, response](const multiraft::Applied&) {
                       *response->mutable_fence() = request.wanted();
                     });
   };
@@ -305,7 +303,8 @@ void BackupApi::ImportInto(const RegionView& view, const backup::v1::ImportReque
                            backup::v1::ImportResponse* response, Responder done) {
   absl::StatusOr<std::string> write = WriteFor(request, view.region);
   if (!write.ok()) return Reply(write.status(), response, std::move(done));
-  multiraft::Proposal proposal = ProposalOf(*std::move(write), true);
+  multiraft::Proposal proposal;
+  proposal.command = *std::move(write);
   if (store_.tables->Wants(proposal.command, /*is_bulk=*/true)) {
     proposal.command = store_.tables->ConvertNow(std::move(proposal.command));
     proposal.own_entry = true;

@@ -85,11 +85,9 @@ absl::Status FeedApi::Prepare(const feed::v1::ReadRequest& request, TxnRead& rea
 void FeedApi::Read(const feed::v1::ReadRequest& request, feed::v1::ReadResponse* response,
                    Responder done) {
   // A feed that is catching up keeps the versions that it still needs, as a snapshot does.
-  if (SnapshotReaders* const readers = parts_.txn->readers()) {
-    readers->OnRead(request.after(), request.range().start_key());
-  }
-  const auto prepare = [&, ticket = done.ticket()](TxnRead& read) {
-    read.ticket = ticket;
+  parts_.txn->readers()->OnRead(request.after(), request.range().start_key());
+  const auto prepare = [&, call = &done.call()](TxnRead& read) {
+    read.call = call;
     return Prepare(request, read);
   };
   auto count = [&events = events_, response, done = std::move(done)](absl::Status status) mutable {

@@ -273,10 +273,8 @@ absl::Status ImportApi::ProposePiece(const IngestionPtr& ingestion) {
   for (const txn::ImportedPair& pair : ingestion->pairs) {
     command.keys.push_back(store_.codec->Encode(pair.key));
   }
-  command.may_queue = true;
   command.takes_timestamp = true;
-  command.adds_data = true;
-  command.is_bulk = true;
+  command.demand = {.adds_data = true, .may_queue = true, .is_bulk = true};
   command.decide = [engine = store_.engine, ingestion, version = command.view->region.version()](
                        std::optional<txn::Timestamp> now, TxnDecision& decision) -> absl::Status {
     ASSIGN_OR_RETURN(decision.command,

@@ -11,7 +11,6 @@
 #include "common/errors/errors.h"
 #include "store/format/value_format.h"
 #include "store/operation/group_swap.h"
-#include "store/request/growth.h"
 #include "store/request/method.h"
 
 namespace flotilla::store {
@@ -25,9 +24,12 @@ void GroupApi::AddMethods(Methods& methods) {
     for (const auto& one : request.mutations())
       audit.Write(one.remove() ? "delete" : "put", one.key());
   };
+  const auto puts_values = [](auto& request) {
+    return !std::ranges::all_of(request.mutations(), &group::v1::Mutation::remove);
+  };
   methods.Add(&GroupApi::Write, this,
               {"flotilla.group.v1.Groups/Write", kApplications, WorkClass::kWrite, keys_of_write,
-               audit_write, AddsData});
+               audit_write, puts_values});
   methods.Add(
       &GroupApi::Get, this,
       {"flotilla.group.v1.Groups/Get", kApplications, WorkClass::kRead, ItsKeys<auth::kRead>});
@@ -83,7 +85,6 @@ absl::StatusOr<multiraft::Proposal> GroupApi::ProposalOf(const group::v1::WriteR
                    CheckKeys(request.context(), keys, region));
   const int64_t now_ms = store_.clock->WallMillis();
   multiraft::Proposal proposal;
-  proposal.adds_data = AddsData(request);
   WriteCommand write(region.version(), request.ByteSizeLong());
   const size_t header_bytes = write.ByteSize();
   for (const auto& mutation : request.mutations()) {
@@ -98,8 +99,6 @@ absl::StatusOr<multiraft::Proposal> GroupApi::ProposalOf(const group::v1::WriteR
   // An ordinary write is atomic, and shares its entry with others.
   if (request.conditions().empty()) return proposal;
 
-  // The keyspace exists, so PD has raised the version, and this store learns it within moments.
-  RETURN_IF_ERROR(cluster_version_->Check(features::kKeyGroups, /*may_fail=*/false));
   GroupSwap swap{.now_ms = static_cast<uint64_t>(now_ms),
                  .conditions = {},
                  .operations = std::string_view(proposal.command).substr(header_bytes)};

@@ -15,7 +15,6 @@
 
 #include "common/rpc/done.h"
 #include "flotilla/group.pb.h"
-#include "store/format/cluster_version.h"
 #include "store/request/request_runner.h"
 #include "store/split/key_groups.h"
 
@@ -23,14 +22,9 @@ namespace flotilla::store {
 
 class GroupApi {
  public:
-  // Both pointers must outlive the calls.
-  GroupApi(const KvDependencies& store, const KvLimits& limits, KeyGroups* groups,
-           const ClusterVersion* cluster_version)
-      : store_(store),
-        limits_(limits),
-        runner_(store, limits),
-        groups_(groups),
-        cluster_version_(cluster_version) {}
+  // `groups` must outlive the calls.
+  GroupApi(const KvDependencies& store, const KvLimits& limits, KeyGroups* groups)
+      : store_(store), limits_(limits), runner_(store, limits), groups_(groups) {}
 
   void AddMethods(Methods& methods);
 
@@ -53,7 +47,6 @@ class GroupApi {
   const KvLimits limits_;
   const RequestRunner runner_;
   KeyGroups* const groups_;
-  const ClusterVersion* const cluster_version_;
 };
 
 }  // namespace flotilla::store

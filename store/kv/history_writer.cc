@@ -52,7 +52,6 @@ struct HistoryWriter::Write {
 
   multiraft::Proposal proposal;
   RegionViewPtr view;
-  Ticket* ticket = nullptr;
   std::set<std::string_view> keys;
   // The stored form of each key's last value; empty: it is deleted.
   std::map<std::string_view, std::string_view> values;
@@ -64,7 +63,7 @@ struct HistoryWriter::Write {
 };
 
 bool HistoryWriter::Takes(const kvrpcpb::Context& context, const RegionView& view,
-                          multiraft::Proposal& proposal, Ticket* ticket) {
+                          multiraft::Proposal& proposal, Call& call) {
   const KeyCodec& codec = *store_.codec;
   if (!codec.MayHaveHistory(view.region.range())) [[likely]]
     return false;
@@ -75,31 +74,25 @@ bool HistoryWriter::Takes(const kvrpcpb::Context& context, const RegionView& vie
     proposal = std::move(write->proposal);
     return false;
   }
-  // Older stores would stop at such an entry. PD creates no such keyspace while there are any.
-  if (const absl::Status allowed =
-          parts_.cluster_version->Check(features::kHistory, /*may_fail=*/false);
-      !allowed.ok()) {
-    std::move(write->proposal.callback)(allowed);
-    return true;
-  }
   write->view = std::make_shared<RegionView>(view);
-  write->ticket = ticket;
-  Run(context, write);
+  Run(context, call, write);
   return true;
 }
 
-void HistoryWriter::Run(const kvrpcpb::Context& context, const std::shared_ptr<Write>& write) {
+void HistoryWriter::Run(const kvrpcpb::Context& context, Call& call,
+                        const std::shared_ptr<Write>& write) {
   TxnCommand command;
   command.context = &context;
   command.view = write->view;
-  command.ticket = write->ticket;
-  command.may_queue = !write->erased;
+  command.ticket = &call.ticket;
+  command.demand = call.charge.demand;
+  // The deletion of a key copies its value into the history.
+  command.demand.uses_reserve = !write->erased;
+  // Keys with history never become tables.
+  command.demand.is_bulk = false;
   command.takes_timestamp = true;
   command.erased = write->erased;
   if (!write->erased) command.keys.assign(write->keys.begin(), write->keys.end());
-  command.adds_data = write->proposal.adds_data;
-  // The deletion of a key copies its value into the history.
-  command.uses_reserve = !write->erased;
   command.decide = [this, write](std::optional<txn::Timestamp> timestamp, TxnDecision& decision) {
     return Decide(*write, timestamp.value(), decision);
   };

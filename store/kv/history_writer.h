@@ -10,7 +10,6 @@
 
 #include <memory>
 
-#include "store/format/cluster_version.h"
 #include "store/scheduler/txn_scheduler.h"
 
 namespace flotilla::store {
@@ -20,18 +19,17 @@ class HistoryWriter final : public HistoryWrites {
   // All must outlive it.
   struct Parts {
     TxnScheduler* scheduler = nullptr;
-    const ClusterVersion* cluster_version = nullptr;
     uint64_t max_entry_bytes = 0;
   };
   HistoryWriter(const KvDependencies& store, const Parts& parts) : store_(store), parts_(parts) {}
 
   bool Takes(const kvrpcpb::Context& context, const RegionView& view, multiraft::Proposal& proposal,
-             Ticket* ticket) override;
+             Call& call) override;
 
  private:
   struct Write;
 
-  void Run(const kvrpcpb::Context& context, const std::shared_ptr<Write>& write);
+  void Run(const kvrpcpb::Context& context, Call& call, const std::shared_ptr<Write>& write);
   absl::Status Decide(Write& write, txn::Timestamp timestamp, TxnDecision& decision) const;
 
   const KvDependencies store_;

@@ -1,6 +1,5 @@
 // The descriptors of KvApi's methods.
 #include "store/kv/kv_api.h"
-#include "store/request/growth.h"
 #include "store/request/method.h"
 
 namespace flotilla::store {
@@ -32,19 +31,19 @@ void AddRawReads(KvApi* api, Methods& methods) {
 void AddRawWrites(KvApi* api, Methods& methods) {
   methods.Add(&KvApi::RawPut, api,
               {"tikvpb.Tikv/RawPut", kApplications, WorkClass::kWrite, ItsKey<auth::kWrite>,
-               [](auto& request, auto& audit) { audit.Write("put", request.key()); }, AddsData});
+               [](auto& request, auto& audit) { audit.Write("put", request.key()); }, Always});
   methods.Add(&KvApi::RawBatchPut, api,
               {"tikvpb.Tikv/RawBatchPut", kApplications, WorkClass::kWrite,
                [](auto& request, auto& keys) { keys.Keys(auth::kWrite, request.pairs()); },
                [](auto& request, auto& audit) {
                  for (const auto& pair : request.pairs()) audit.Write("put", pair.key());
                },
-               AddsData});
+               Always});
   methods.Add(
       &KvApi::RawCompareAndSwap, api,
       {"tikvpb.Tikv/RawCompareAndSwap", kApplications, WorkClass::kWrite, ItsKey<auth::kWrite>,
        [](auto& request, auto& audit) { audit.Write("compare-and-swap", request.key()); },
-       AddsData});
+       [](auto& request) { return !request.delete_(); }});
   methods.Add(&KvApi::RawDelete, api,
               {"tikvpb.Tikv/RawDelete", kApplications, WorkClass::kWrite, ItsKey<auth::kWrite>,
                [](auto& request, auto& audit) { audit.Write("delete", request.key()); }});

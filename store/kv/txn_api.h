@@ -14,7 +14,6 @@
 
 #include "common/metrics/registry.h"
 #include "flotilla/data_set.pb.h"
-#include "store/format/cluster_version.h"
 #include "store/format/safe_points.h"
 #include "store/kv/txn_reader.h"
 #include "store/request/request_runner.h"
@@ -33,18 +32,16 @@ class TxnApi {
   struct Parts {
     TxnReader* reader = nullptr;
     TxnScheduler* scheduler = nullptr;
-    const ClusterVersion* cluster_version = nullptr;
     const SafePoints* safe_points = nullptr;
     metrics::Registry* metrics = nullptr;
     // The least safe timestamp of the replicas in an engine range.
     std::function<txn::Timestamp(const KeyRange&)> safe_ts_in;
-    // As ErasureCheck::Check. If it is null, a deletion also takes locks.
-    std::function<void(std::vector<KeyRange>, rpc::Done)> check_erasure = nullptr;
+    // As ErasureCheck::Check.
+    std::function<void(std::vector<KeyRange>, rpc::Done)> check_erasure;
   };
   TxnApi(const KvDependencies& store, const KvLimits& limits, Parts parts);
 
   void AddMethods(Methods& methods);
-  // May be null.
   SnapshotReaders* readers() const { return parts_.reader->readers(); }
 
 #define FLOTILLA_HANDLER(NAME, MESSAGE)                                                     \
@@ -88,6 +85,8 @@ class TxnApi {
  private:
   struct Metrics {
     explicit Metrics(metrics::Registry& registry);
+    void Count(const kvrpcpb::PrewriteResponse& response);
+
     metrics::Counter& one_phase;
     metrics::Counter& async_commit;
     metrics::Counter& two_phase;
@@ -114,16 +113,14 @@ class TxnApi {
   // When any of the request's `keys` was erased last. It may be 0 unless that was after `since`.
   template <typename Keys>
   txn::Timestamp ErasedAt(const Keys& keys, txn::Timestamp since) const;
-  // Runs it with a command of store/txn, and corrects the answer by the GC safe point.
-  template <typename Request, typename Response>
-  void RunChecked(TxnCommand command, const Request& request, Response* response,
-                  absl::Status (*decide)(const engine::KvEngine&, const Request&, Response*,
-                                         txn::Writes*));
   // Runs it with `decide(max_ts, writes)`.
   template <typename Response, typename Decide>
   void Run(TxnCommand command, Response* response, Decide decide);
-  // For commands that take new locks: refuses oversized ones.
-  absl::Status AdmitLocks(TxnCommand& command, const std::string& primary) const;
+  // For commands that take new locks.
+  absl::Status CheckPrimary(const TxnCommand& command, const std::string& primary) const;
+  absl::Status DecidePrewrite(const kvrpcpb::PrewriteRequest& request,
+                              std::optional<txn::Timestamp> max_ts,
+                              kvrpcpb::PrewriteResponse* response, txn::Writes* writes);
   // Repeats a request without keys for the matching locks of the region, in batches.
   template <typename Request, typename Response>
   void SweepLocks(std::unique_ptr<LockSweep<Request, Response>> sweep);
@@ -143,7 +140,7 @@ void TxnApi::Read(const Request& request, Response* response, Responder done, Pr
   if (!view.ok()) return Reply(view.status(), response, std::move(done));
   TxnRead read;
   read.context = &request.context();
-  read.ticket = done.ticket();
+  read.call = &done.call();
   read.view = *std::move(view);
   if (const absl::Status status = prepare(read); !status.ok()) {
     return Reply(status, response, std::move(done));

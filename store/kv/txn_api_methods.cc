@@ -1,7 +1,6 @@
 // The descriptors of TxnApi's methods.
 #include "absl/strings/str_cat.h"
 #include "store/kv/txn_api.h"
-#include "store/request/growth.h"
 #include "store/request/method.h"
 
 namespace flotilla::store {
@@ -18,6 +17,21 @@ void KeysOfLocks(const auto& request, RequestKeys& keys) {
 void KeysOfPrewrite(const kvrpcpb::PrewriteRequest& request, RequestKeys& keys) {
   KeysOfLocks(request, keys);
   keys.Keys(auth::kWrite, request.secondaries());
+}
+
+bool PutsValues(const kvrpcpb::PrewriteRequest& request) {
+  return std::ranges::any_of(request.mutations(), [](const kvrpcpb::Mutation& mutation) {
+    return mutation.op() == kvrpcpb::Put || mutation.op() == kvrpcpb::Insert;
+  });
+}
+
+// Its client declares that it needs these values in order to free space, as for DROP TABLE.
+bool UsesReserve(const kvrpcpb::PrewriteRequest& request) {
+  return request.context().disk_full_opt() != kvrpcpb::NotAllowedOnFull && PutsValues(request);
+}
+
+bool AddsData(const kvrpcpb::PrewriteRequest& request) {
+  return PutsValues(request) && !UsesReserve(request);
 }
 
 void AuditPrewrite(const kvrpcpb::PrewriteRequest& request, AuditedRequest& audit) {

@@ -10,7 +10,6 @@
 #include "store/kv/txn_request_checks.h"
 #include "store/operation/erase.h"
 #include "store/region/region_storage.h"
-#include "store/request/growth.h"
 #include "store/txn/collected.h"
 
 namespace flotilla::store {
@@ -58,6 +57,11 @@ void Encode(txn::Writes writes, uint64_t region_version, TxnDecision& decision) 
   decision.unlocked = std::move(writes.unlocked);
 }
 
+// Such a prewrite may decide its transaction, at a timestamp that the store chooses.
+bool MayCommit(const kvrpcpb::PrewriteRequest& request) {
+  return request.use_async_commit() || request.try_one_pc();
+}
+
 metrics::Counter& PrewriteCounter(metrics::Registry& registry, const std::string& mode) {
   return registry.AddCounter("flotilla_txn_prewrites_total",
                              "Prewrites that were accepted, by the way in which they commit",
@@ -75,20 +79,30 @@ TxnApi::Metrics::Metrics(metrics::Registry& registry)
       resolved(registry.AddCounter("flotilla_txn_locks_resolved_total",
                                    "Locks committed or rolled back on behalf of their owner")) {}
 
+void TxnApi::Metrics::Count(const kvrpcpb::PrewriteResponse& response) {
+  if (response.has_region_error()) return;
+  if (!response.errors().empty()) {
+    const kvrpcpb::KeyError& error = response.errors(0);
+    if (error.has_locked() || error.has_conflict()) conflicts.Increment();
+  } else if (response.one_pc_commit_ts() != 0) {
+    one_phase.Increment();
+  } else {
+    (response.min_commit_ts() != 0 ? async_commit : two_phase).Increment();
+  }
+}
+
 template <typename Request, typename Response, typename Keys>
 std::optional<TxnCommand> TxnApi::Begin(const Request& request, const Keys& keys,
                                         Response* response, Responder done, bool may_commit) {
   const kvrpcpb::Context& context = request.context();
   if (!runner_.IsOfCluster(context, done)) return std::nullopt;
   constexpr bool kErases = std::is_same_v<Request, kvrpcpb::DeleteRangeRequest>;
-  // The other commands only end transactions, which a restore or a promotion waits for.
-  constexpr Access kAccess = kErases || requires { request.mutations(); }
-  ? Access::kWrite : Access::kAny;
+  // A restore or a promotion waits for transactions to end.
+  const Access access = done.demand().ends_transaction ? Access::kAny : Access::kWrite;
   TxnCommand command;
   const auto check = [&]() -> absl::Status {
     RETURN_IF_ERROR(CheckFields(request));
-    ASSIGN_OR_RETURN(command.view, Admit(context, kAccess));
-    RETURN_IF_ERROR(CheckClusterVersion(*parts_.cluster_version, request));
+    ASSIGN_OR_RETURN(command.view, Admit(context, access));
     for (const auto& key : keys) {
       RETURN_IF_ERROR(AddKey(context, *command.view, RequestKeyOf(key), command.keys));
     }
@@ -100,6 +114,7 @@ std::optional<TxnCommand> TxnApi::Begin(const Request& request, const Keys& keys
     return std::nullopt;
   }
   command.context = &context;
+  command.demand = done.demand();
   command.ticket = done.ticket();
   const env::Instant late = may_commit ? store_.reader->DeadlineOf(context) : env::Instant::max();
   command.done = [clock = store_.clock, late, response,
@@ -143,26 +158,7 @@ txn::Timestamp TxnApi::ErasedAt(const Keys& keys, txn::Timestamp since) const {
   return parts_.safe_points->ErasedAt(engine_keys);
 }
 
-template <typename Request, typename Response>
-void TxnApi::RunChecked(TxnCommand command, const Request& request, Response* response,
-                        absl::Status (*decide)(const engine::KvEngine&, const Request&, Response*,
-                                               txn::Writes*)) {
-  Run(std::move(command), response,
-      [this, &request, response, decide](auto, txn::Writes* writes) -> absl::Status {
-        RETURN_IF_ERROR(decide(*store_.engine, request, response, writes));
-        if constexpr (std::is_same_v<Request, kvrpcpb::CheckTxnStatusRequest>) {
-          metrics_.resolved.Increment(static_cast<double>(writes->unlocked.size()));
-        }
-        txn::Timestamp lost = CollectedFor(*parts_.safe_points, request);
-        // Other commands may still roll back: an erasure leaves no lock of a committed transaction.
-        if constexpr (std::is_same_v<Request, kvrpcpb::CommitRequest>) {
-          lost = std::max(lost, ErasedAt(request.keys(), request.start_version()));
-        }
-        return txn::CheckCollected(*store_.engine, request, lost, response, writes);
-      });
-}
-
-absl::Status TxnApi::AdmitLocks(TxnCommand& command, const std::string& primary) const {
+absl::Status TxnApi::CheckPrimary(const TxnCommand& command, const std::string& primary) const {
   // Others must be able to ask for the primary in order to resolve the locks.
   RETURN_IF_ERROR(store_.codec->CheckTxnKey(*command.context, primary));
   // Each lock repeats the primary key.
@@ -170,16 +166,14 @@ absl::Status TxnApi::AdmitLocks(TxnCommand& command, const std::string& primary)
   if (bytes > limits_.max_entry_bytes) {
     return errors::RaftEntryTooLarge(command.view->region.id(), bytes, limits_.max_entry_bytes);
   }
-  command.may_queue = true;
   return absl::OkStatus();
 }
 
 void TxnApi::KvPrewrite(const kvrpcpb::PrewriteRequest& request,
                         kvrpcpb::PrewriteResponse* response, Responder done) {
-  const bool may_commit = request.use_async_commit() || request.try_one_pc();
-  auto command = Begin(request, request.mutations(), response, std::move(done), may_commit);
+  auto command = Begin(request, request.mutations(), response, std::move(done), MayCommit(request));
   if (!command.has_value()) return;
-  absl::Status status = AdmitLocks(*command, request.primary_lock());
+  absl::Status status = CheckPrimary(*command, request.primary_lock());
   for (const std::string& key : request.secondaries()) {
     status.Update(store_.codec->CheckTxnKey(request.context(), key));
   }
@@ -189,40 +183,35 @@ void TxnApi::KvPrewrite(const kvrpcpb::PrewriteRequest& request,
     return mutation.op() == kvrpcpb::Insert || mutation.op() == kvrpcpb::CheckNotExists;
   });
   if (reads) command->reads_at = request.start_version();
-  command->adds_data = AddsData(request);
-  command->uses_reserve = UsesReserve(request);
-  command->is_bulk = IsBulk(request.context());
-  if (may_commit) command->min_commit_ts = request.min_commit_ts();
-  Run(*std::move(command), response,
-      [this, &request, response, may_commit](auto max_ts, txn::Writes* writes) -> absl::Status {
-        // client-rust sets no max_commit_ts, and would report a fallback as a successful commit.
-        if (may_commit && !max_ts.has_value() && request.max_commit_ts() == 0) {
-          return absl::UnavailableError("the store cannot choose a commit timestamp without PD");
-        }
-        RETURN_IF_ERROR(txn::Prewrite(*store_.engine, request, max_ts, response, writes));
-        RETURN_IF_ERROR(txn::CheckCollected(
-            *store_.engine, request, CollectedFor(*parts_.safe_points, request), response, writes));
-        RETURN_IF_ERROR(txn::CheckErased(*store_.engine, request,
-                                         ErasedAt(request.mutations(), request.start_version()),
-                                         response, writes));
-        if (response->has_region_error()) return absl::OkStatus();
-        if (!response->errors().empty()) {
-          const kvrpcpb::KeyError& error = response->errors(0);
-          if (error.has_locked() || error.has_conflict()) metrics_.conflicts.Increment();
-        } else if (response->one_pc_commit_ts() != 0) {
-          metrics_.one_phase.Increment();
-        } else {
-          (response->min_commit_ts() != 0 ? metrics_.async_commit : metrics_.two_phase).Increment();
-        }
-        return absl::OkStatus();
-      });
+  if (MayCommit(request)) command->min_commit_ts = request.min_commit_ts();
+  Run(*std::move(command), response, [this, &request, response](auto max_ts, txn::Writes* writes) {
+    return DecidePrewrite(request, max_ts, response, writes);
+  });
+}
+
+absl::Status TxnApi::DecidePrewrite(const kvrpcpb::PrewriteRequest& request,
+                                    std::optional<txn::Timestamp> max_ts,
+                                    kvrpcpb::PrewriteResponse* response, txn::Writes* writes) {
+  // client-rust sets no max_commit_ts, and would report a fallback as a successful commit.
+  if (MayCommit(request) && !max_ts.has_value() && request.max_commit_ts() == 0) {
+    return absl::UnavailableError("the store cannot choose a commit timestamp without PD");
+  }
+  RETURN_IF_ERROR(txn::Prewrite(*store_.engine, request, max_ts, response, writes));
+  // Garbage collection or an erasure may have removed records that would have changed the answer.
+  const txn::Timestamp start_ts = request.start_version();
+  const txn::Timestamp collected = CollectedFor(*parts_.safe_points, request.mutations(), start_ts);
+  RETURN_IF_ERROR(txn::CheckCollected(*store_.engine, request, collected, response, writes));
+  const txn::Timestamp erased = ErasedAt(request.mutations(), start_ts);
+  RETURN_IF_ERROR(txn::CheckErased(*store_.engine, request, erased, response, writes));
+  metrics_.Count(*response);
+  return absl::OkStatus();
 }
 
 void TxnApi::KvPessimisticLock(const kvrpcpb::PessimisticLockRequest& request,
                                kvrpcpb::PessimisticLockResponse* response, Responder done) {
   auto command = Begin(request, request.mutations(), response, std::move(done));
   if (!command.has_value()) return;
-  const absl::Status status = AdmitLocks(*command, request.primary_lock());
+  const absl::Status status = CheckPrimary(*command, request.primary_lock());
   if (!status.ok()) return std::move(command->done)(status);
   command->start_ts = request.start_version();
   command->forces_lock = request.wake_up_mode() == kvrpcpb::WakeUpModeForceLock;
@@ -251,7 +240,8 @@ void TxnApi::KvPessimisticLock(const kvrpcpb::PessimisticLockRequest& request,
         }
         const txn::Timestamp start_ts = request.start_version();
         RETURN_IF_ERROR(txn::CheckNotErased(start_ts, ErasedAt(request.mutations(), start_ts)));
-        return txn::CheckNotCollected(start_ts, CollectedFor(*parts_.safe_points, request));
+        return txn::CheckNotCollected(
+            start_ts, CollectedFor(*parts_.safe_points, request.mutations(), start_ts));
       });
 }
 
@@ -261,21 +251,38 @@ void TxnApi::KvCommit(const kvrpcpb::CommitRequest& request, kvrpcpb::CommitResp
   if (!command.has_value()) return;
   command->start_ts = request.start_version();
   command->is_deferrable = request.context().request_source() == kDecidedSource;
-  RunChecked(*std::move(command), request, response, &txn::Commit);
+  Run(*std::move(command), response, [this, &request, response](auto, txn::Writes* writes) {
+    RETURN_IF_ERROR(txn::Commit(*store_.engine, request, response, writes));
+    // Other commands may still roll back: an erasure leaves no lock of a committed transaction.
+    const txn::Timestamp lost =
+        std::max(CollectedFor(*parts_.safe_points, request.keys(), request.start_version()),
+                 ErasedAt(request.keys(), request.start_version()));
+    return txn::CheckCollected(*store_.engine, request, lost, response, writes);
+  });
 }
 
 void TxnApi::KvBatchRollback(const kvrpcpb::BatchRollbackRequest& request,
                              kvrpcpb::BatchRollbackResponse* response, Responder done) {
   auto command = Begin(request, request.keys(), response, std::move(done));
   if (!command.has_value()) return;
-  RunChecked(*std::move(command), request, response, &txn::Rollback);
+  Run(*std::move(command), response, [this, &request, response](auto, txn::Writes* writes) {
+    RETURN_IF_ERROR(txn::Rollback(*store_.engine, request, response, writes));
+    const txn::Timestamp lost =
+        CollectedFor(*parts_.safe_points, request.keys(), request.start_version());
+    return txn::CheckCollected(*store_.engine, request, lost, response, writes);
+  });
 }
 
 void TxnApi::KvCleanup(const kvrpcpb::CleanupRequest& request, kvrpcpb::CleanupResponse* response,
                        Responder done) {
   auto command = Begin(request, OneKey(request.key()), response, std::move(done));
   if (!command.has_value()) return;
-  RunChecked(*std::move(command), request, response, &txn::Cleanup);
+  Run(*std::move(command), response, [this, &request, response](auto, txn::Writes* writes) {
+    RETURN_IF_ERROR(txn::Cleanup(*store_.engine, request, response, writes));
+    const txn::Timestamp lost =
+        CollectedFor(*parts_.safe_points, OneKey(request.key()), request.start_version());
+    return txn::CheckCollected(*store_.engine, request, lost, response, writes);
+  });
 }
 
 void TxnApi::KvCheckTxnStatus(const kvrpcpb::CheckTxnStatusRequest& request,
@@ -284,7 +291,13 @@ void TxnApi::KvCheckTxnStatus(const kvrpcpb::CheckTxnStatusRequest& request,
   if (!command.has_value()) return;
   command->start_ts = request.lock_ts();
   command->reads_at = Latest({request.lock_ts(), request.caller_start_ts(), request.current_ts()});
-  RunChecked(*std::move(command), request, response, &txn::CheckTxnStatus);
+  Run(*std::move(command), response, [this, &request, response](auto, txn::Writes* writes) {
+    RETURN_IF_ERROR(txn::CheckTxnStatus(*store_.engine, request, response, writes));
+    metrics_.resolved.Increment(static_cast<double>(writes->unlocked.size()));
+    const txn::Timestamp lost =
+        CollectedFor(*parts_.safe_points, OneKey(request.primary_key()), request.lock_ts());
+    return txn::CheckCollected(*store_.engine, request, lost, response, writes);
+  });
 }
 
 void TxnApi::KvCheckSecondaryLocks(const kvrpcpb::CheckSecondaryLocksRequest& request,
@@ -372,7 +385,7 @@ void TxnApi::SweepLocks(std::unique_ptr<LockSweep<Request, Response>> sweep) {
         return SweepLocks(std::move(sweep));
       std::move(sweep->done)(std::move(answered));
     };
-    (this->*state.handler)(state.batch, state.response, std::move(next));
+    (this->*state.handler)(state.batch, state.response, {std::move(next), state.done.demand()});
   };
   parts_.reader->Read(std::move(read));
 }
@@ -434,23 +447,16 @@ void TxnApi::KvDeleteRange(const kvrpcpb::DeleteRangeRequest& request,
   if (!ranges.ok() || ranges->empty() || request.notify_only()) {
     return std::move(command->done)(ranges.status());
   }
-  WriteCommand deletion(region.version(), 0);
   for (const KeyRange& range : *ranges) {
     if (absl::Status status = region.CheckRange(range); !status.ok()) {
       return std::move(command->done)(std::move(status));
     }
-    for (const auto cf : engine::kDataColumnFamilies) deletion.DeleteRange(range, cf);
   }
-  // A store that knows an older version than the one that serves a feed would hide it from that.
-  command->takes_timestamp = parts_.cluster_version->Has(features::kFeeds);
-  if (!command->takes_timestamp && !parts_.cluster_version->IsConfirmed()) {
-    return std::move(command->done)(absl::UnavailableError("the cluster version is not known"));
-  }
+  command->takes_timestamp = true;
   command->erased = KeyRange{ranges->front().start, ranges->back().end};
-  if (parts_.check_erasure) command->prepare = std::bind_front(parts_.check_erasure, *ranges);
-  command->decide = [this, &request, plain = std::move(deletion).Take(), ranges = *ranges,
-                     version = region.version()](std::optional<txn::Timestamp> timestamp,
-                                                 TxnDecision& decision) {
+  command->prepare = std::bind_front(parts_.check_erasure, *ranges);
+  command->decide = [this, &request, ranges = *ranges, version = region.version()](
+                        std::optional<txn::Timestamp> timestamp, TxnDecision& decision) {
     const bool destroys = request.context().request_source() == kDestroySource;
     // TiDB sends each range twice to every store, and many of its tables never had a row.
     if (destroys && std::ranges::none_of(ranges, std::bind_front(&HoldsData, store_.engine))) {
@@ -459,9 +465,9 @@ void TxnApi::KvDeleteRange(const kvrpcpb::DeleteRangeRequest& request,
     Erasures erasures;
     for (const KeyRange& range : ranges) {
       erasures.push_back({destroys ? Erasure::Kind::kDestroyed : Erasure::Kind::kAllVersions,
-                          timestamp.value_or(0), range});
+                          timestamp.value(), range});
     }
-    decision.command = timestamp.has_value() ? EncodeErase(version, erasures) : plain;
+    decision.command = EncodeErase(version, erasures);
     return absl::OkStatus();
   };
   parts_.scheduler->Run(*std::move(command));

@@ -33,8 +33,11 @@ const std::string& KeyOfRead(const TxnRead& read) {
 }  // namespace
 
 void TxnReader::Read(TxnRead read) {
-  if (read.reads_versions && parts_.readers != nullptr) {
+  if (read.reads_versions) {
     parts_.readers->OnRead(read.version, KeyOfRead(read));
+    // `flotilla gc status` names the reader of a snapshot that holds garbage collection back.
+    if (parts_.readers->WantsCaller(read.version) && read.call != nullptr) [[unlikely]]
+      parts_.readers->SetCaller(read.version, read.call->address());
   }
   const kvrpcpb::Context& context = *read.context;
   if (context.stale_read() || (context.replica_read() && !read.view->IsLedHere())) [[unlikely]] {
@@ -78,7 +81,7 @@ void TxnReader::ReadAtLeader(TxnRead read, env::Instant deadline) {
   const auto wait = [&] {
     const env::Instant until = std::min(deadline, store_.clock->Now() + kLeaderCheckInterval);
     auto resume = [this, deadline, until, read = std::move(read)](absl::Status status) mutable {
-      EndStage(read.ticket, Ticket::kLocks, store_.clock->Now());
+      EndStage(read.ticket(), Ticket::kLocks, store_.clock->Now());
       const bool has_time = absl::IsDeadlineExceeded(status) && until < deadline;
       if (!status.ok() && !has_time) return std::move(read.done)(std::move(status));
       ReadAtLeader(std::move(read), deadline);
@@ -95,7 +98,7 @@ void TxnReader::ReadAtLeader(TxnRead read, env::Instant deadline) {
 
 void TxnReader::AwaitPermit(TxnRead read, std::optional<uint64_t> term) {
   const kvrpcpb::Context& context = *read.context;
-  Ticket* const ticket = read.ticket;
+  Ticket* const ticket = read.ticket();
   store_.reader->Read(
       context, Access::kAny,
       [this, term, read = std::move(read)](absl::StatusOr<ReadPermit> permit) mutable {
@@ -114,7 +117,7 @@ void TxnReader::Serve(TxnRead read, absl::StatusOr<ReadPermit> permit) {
     if (status.has_value()) [[likely]]
       return std::move(read.done)(*std::move(status));
   }
-  const ReadOrder order(store_.reader->DeadlineOf(*read.context), read.ticket);
+  const ReadOrder order(store_.reader->DeadlineOf(*read.context), read.ticket());
   if (read.serve != nullptr) {
     const bool is_heavy = read.is_heavy;
     rpc::Done done = std::move(read.done);

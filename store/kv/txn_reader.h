@@ -43,7 +43,9 @@ struct TxnRead {
       open;
   rpc::Done done;
   // It may be null, and lives until `done` is called.
-  Ticket* ticket = nullptr;
+  Call* call = nullptr;
+
+  Ticket* ticket() const { return call == nullptr ? nullptr : &call->ticket; }
 };
 
 class TxnReader {
@@ -56,7 +58,6 @@ class TxnReader {
     std::function<txn::Timestamp(const RegionView&)> safe_ts;
     // Calls TxnPeers/PrepareRead at the region's leader. The read lives until the answer.
     std::function<void(const TxnRead&, rpc::Done)> prepare_at_leader;
-    // Null: reads do not hold garbage collection back.
     SnapshotReaders* readers = nullptr;
   };
   TxnReader(const KvDependencies& store, const KvLimits& limits, Parts parts)

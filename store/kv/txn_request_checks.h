@@ -10,7 +10,6 @@
 
 #include "absl/status/status.h"
 #include "common/errors/errors.h"
-#include "store/format/cluster_version.h"
 #include "store/format/safe_points.h"
 #include "tikv/kvrpcpb_txn.pb.h"
 
@@ -46,41 +45,17 @@ absl::Status CheckFields(const Request& request) {
       "transactions in files are not supported; send the mutations in the request");
 }
 
-// Stores of release 0.1.0 cannot apply the writes of transactions.
-template <typename Request>
-absl::Status CheckClusterVersion(const ClusterVersion& version, const Request& request) {
-  // Another store may have learned of the new version first, and served the transaction so far.
-  // Only a request that begins something therefore fails for good.
-  const bool begins =
-      std::is_same_v<Request, kvrpcpb::PessimisticLockRequest> ||
-      std::is_same_v<Request, kvrpcpb::DeleteRangeRequest> ||
-      (std::is_same_v<Request, kvrpcpb::PrewriteRequest> && !request.context().is_retry_request());
-  return version.Check(features::kTransactions, /*may_fail=*/begins);
-}
-
 inline const std::string& RequestKeyOf(const std::string& key) { return key; }
 inline const std::string& RequestKeyOf(const kvrpcpb::Mutation& mutation) { return mutation.key(); }
 inline std::span<const std::string> OneKey(const std::string& key) { return {&key, 1}; }
 
 // As SafePoints::GcOf, for the keys of a command and the start of its transaction.
-template <typename Request>
-uint64_t CollectedFor(const SafePoints& points, const Request& request) {
-  const auto highest = [&points](uint64_t start_ts, const auto& keys) {
-    uint64_t point = 0;
-    for (const auto& key : keys) {
-      point = std::max(point, points.GcOf(start_ts, OneKey(RequestKeyOf(key))));
-    }
-    return point;
-  };
-  if constexpr (requires { request.mutations(); }) {
-    return highest(request.start_version(), request.mutations());
-  } else if constexpr (requires { request.keys(); }) {
-    return highest(request.start_version(), request.keys());
-  } else if constexpr (requires { request.key(); }) {
-    return highest(request.start_version(), OneKey(request.key()));
-  } else {
-    return highest(request.lock_ts(), OneKey(request.primary_key()));
+uint64_t CollectedFor(const SafePoints& points, const auto& keys, uint64_t start_ts) {
+  uint64_t point = 0;
+  for (const auto& key : keys) {
+    point = std::max(point, points.GcOf(start_ts, OneKey(RequestKeyOf(key))));
   }
+  return point;
 }
 
 }  // namespace flotilla::store

@@ -22,9 +22,9 @@ class PrewriteResponse;
 
 namespace flotilla::store {
 
-// A transactional record that does not fit the others fails the request and not the store:
-// before release 0.4.0, UnsafeDestroyRange could leave such records. The engine itself stops the
-// store at a damaged file.
+// A transactional record that does not fit the others fails the request and not the store. Stored
+// data may have such records where a range was destroyed on single stores, past the Raft log. The
+// engine itself stops the store at a damaged file.
 absl::Status WithoutDataLoss(const absl::Status& status);
 
 // Fills `error` with what a client should do about `status`; false when the fault is the request's
@@ -94,7 +94,9 @@ concept HasRegionErrors = requires(Response response) {
 
 template <typename Response>
 bool HasKeyError(const Response& response) {
-  if constexpr (requires { response.errors_size(); }) {
+  if constexpr (requires { response.key_error(); }) {
+    return response.has_key_error() || !response.error().empty();
+  } else if constexpr (requires { response.errors_size(); }) {
     return response.errors_size() > 0;
   } else if constexpr (requires { response.has_error(); }) {
     return response.has_error();

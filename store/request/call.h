@@ -44,16 +44,19 @@ class Responder {
   // For a request that the store makes itself.
   template <typename Done>
   requires(!std::same_as<Done, Responder> && std::invocable<Done, absl::Status>)
-      Responder(Done done)  // NOLINT: any callback can answer a request.
-      : call_(std::make_unique<OwnCall>(std::move(done))) {}
+      Responder(Done done, const Demand& demand = {})  // NOLINT: any callback can answer a request.
+      : call_(std::make_unique<OwnCall>(std::move(done))) {
+    call_->charge.demand = demand;
+  }
 
   void operator()(absl::Status status) && {
     Call& call = *call_;
     call.Finish(std::move(call_), std::move(status));
   }
-  // Both live until the answer.
+  // All three live until the answer.
   Call& call() const { return *call_; }
   Ticket* ticket() const { return &call_->ticket; }
+  const Demand& demand() const { return call_->charge.demand; }
 
  private:
   struct OwnCall final : Call {

@@ -12,6 +12,7 @@
 #include "common/rpc/done.h"
 #include "store/admission/write_queue.h"
 #include "store/format/key_codec.h"
+#include "store/request/call.h"
 #include "store/request/local_reader.h"
 #include "store/request/read_executor.h"
 #include "store/request/table_maker.h"
@@ -34,9 +35,9 @@ struct KvLimits {
 class HistoryWrites {
  public:
   virtual ~HistoryWrites() = default;
-  // True: it has taken a write with history. `context` and `ticket` live until its callback.
+  // True: it has taken a write with history. `context` and `call` live until its callback.
   virtual bool Takes(const kvrpcpb::Context& context, const RegionView& view,
-                     multiraft::Proposal& proposal, Ticket* ticket) = 0;
+                     multiraft::Proposal& proposal, Call& call) = 0;
 };
 
 // What handlers need of the store. All must outlive them.
@@ -47,33 +48,23 @@ struct KvDependencies {
   engine::KvEngine* engine = nullptr;
   const env::Clock* clock = nullptr;
   LocalReader* reader = nullptr;
-  multiraft::Replicator* replicator = nullptr;
-  // Null: writes are not limited.
   WriteQueue* writes = nullptr;
+  // The first has the long reads, and the second the short ones whose keys are not in memory.
   ReadExecutor* executor = nullptr;
-  // For short reads of keys that are not in memory. Null: `executor`, which has the long reads.
   ReadExecutor* key_executor = nullptr;
-  rpc::InFlight* in_flight = nullptr;  // Null: answers need no room.
+  rpc::InFlight* in_flight = nullptr;
   RegionSplitter* splitter = nullptr;
   // The slow score, from 1 (healthy) to 100. Thread-safe.
   std::function<double()> slow_score;
   // Null: the CPU time of scans is not measured.
   env::ThreadCpuClock thread_cpu = nullptr;
-  const TableMaker* tables = nullptr;  // Null: all writes go through the memtables.
-  // Null: no keys have feeds.
+  const TableMaker* tables = nullptr;
+  // Only raw writes need it. It is built on the parts for transactions, so those get null.
   HistoryWrites* history = nullptr;
   // It erases engine ranges in the whole cluster (resolve/range_destroyer.h).
   std::function<void(const kvrpcpb::Context&, std::vector<KeyRange>, rpc::Done)> destroy = nullptr;
 
-  // See WriteQueue::Propose.
-  void Propose(RegionId region_id, multiraft::Proposal&& proposal, Ticket* ticket,
-               bool is_urgent = false) const {
-    if (writes == nullptr) return replicator->Propose(region_id, std::move(proposal));
-    writes->Propose(region_id, std::move(proposal), ticket, is_urgent);
-  }
-  ReadExecutor* ExecutorForKeys(bool is_heavy) const {
-    return is_heavy || key_executor == nullptr ? executor : key_executor;
-  }
+  ReadExecutor* ExecutorForKeys(bool is_heavy) const { return is_heavy ? executor : key_executor; }
 };
 
 }  // namespace flotilla::store

@@ -45,11 +45,9 @@ struct Descriptor {
   void (*keys)(const Request&, RequestKeys&) = nullptr;
   // Words what the request has changed.
   void (*audit)(const Request&, AuditedRequest&) = nullptr;
-  // A spent quota refuses the request.
+  // See Demand, also for the next two.
   bool (*adds_data)(const Request&) = nullptr;
-  // The request is audited in every keyspace.
   bool (*destroys)(const Request&, const KeyCodec&) = nullptr;
-  // It adds data in order to free space, which a spent quota allows up to a bound.
   bool (*uses_reserve)(const Request&) = nullptr;
   // It addresses the store, so its clients ignore region errors, and it may fail halfway. It is
   // served however many requests are in flight.
@@ -57,7 +55,11 @@ struct Descriptor {
   bool is_thread_safe = true;
 };
 
-// The parts of a response that may name other keys than its request.
+// A usual value of Descriptor::adds_data.
+bool Always(const auto& /*request*/) { return true; }
+
+// The parts of a response that may name other keys than its request. every_method_test.cc fails if
+// ForeignKeysIn misses one.
 struct ForeignKeys {
   errorpb::Error* region_error = nullptr;
   std::vector<kvrpcpb::KeyError*> errors = {};
@@ -96,8 +98,6 @@ class Method {
                          const KeyCodec& codec) const = 0;
   // Null: the request has none.
   virtual kvrpcpb::Context* ContextOf(Message& request) const = 0;
-  // The timestamp at which a read reads; 0: none.
-  virtual uint64_t SnapshotOf(const Message& request) const = 0;
   virtual void Handle(Responder done) const = 0;
   virtual void Refuse(const absl::Status& refusal, Message* response, rpc::Done done) const = 0;
   virtual const errorpb::Error* RegionErrorIn(const Message& response) const = 0;
@@ -141,12 +141,6 @@ class TypedMethod final : public Method {
     auto& request = static_cast<Request&>(message);
     if constexpr (requires { request.context(); }) return request.mutable_context();
     return nullptr;
-  }
-  uint64_t SnapshotOf(const Message& message) const override {
-    const auto& request = static_cast<const Request&>(message);
-    if constexpr (requires { request.version(); }) return request.version();
-    if constexpr (requires { request.start_ts(); }) return request.start_ts();
-    return 0;
   }
   void Handle(Responder done) const override {
     const Call& call = done.call();

@@ -13,6 +13,7 @@
 #include "store/format/key_codec.h"
 #include "store/request/local_reader.h"
 #include "tikv/kvrpcpb.pb.h"
+#include "tikv/kvrpcpb_txn.pb.h"
 
 namespace flotilla::store {
 
@@ -31,15 +32,11 @@ absl::StatusOr<std::vector<KeyRange>> TxnRangesToDelete(const KeyCodec& codec,
                                                         const std::string& end);
 
 // Sums and locks reveal no rows. A restore needs the former, and garbage collection the latter.
-template <typename Request>
-Access ReadAccessOf(const Request& request) {
-  if constexpr (requires { request.omits_rows(); }) {
-    if (request.omits_rows() && request.context().request_source() == backup::kRestoreSource) {
-      return Access::kAny;
-    }
-  }
-  constexpr bool kScansLocks = requires { request.max_version(); };
-  return kScansLocks ? Access::kAny : Access::kRead;
+Access ReadAccessOf(const auto& /*request*/) { return Access::kRead; }
+inline Access ReadAccessOf(const kvrpcpb::ScanLockRequest& /*request*/) { return Access::kAny; }
+inline Access ReadAccessOf(const backup::v1::ExportRequest& request) {
+  const bool is_restore = request.context().request_source() == backup::kRestoreSource;
+  return is_restore && request.omits_rows() ? Access::kAny : Access::kRead;
 }
 
 // With this request_source, KvDeleteRange leaves a range without records alone.

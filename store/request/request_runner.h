@@ -20,7 +20,6 @@
 #include "store/format/command.h"
 #include "store/request/api_reply.h"
 #include "store/request/call.h"
-#include "store/request/growth.h"
 #include "store/request/kv_dependencies.h"
 #include "store/request/request_checks.h"
 #include "tikv/kvrpcpb.pb.h"
@@ -163,7 +162,6 @@ void RequestRunner::Write(const Request& request, Response* response, size_t exp
     return Reply(status, response, std::move(done));
   multiraft::Proposal proposal;
   proposal.command = std::move(command).Take();
-  proposal.adds_data = AddsData(request);
   Propose(request.context(), **view, std::move(proposal), response, std::move(done),
           [](const multiraft::Applied&) {});
 }
@@ -173,8 +171,9 @@ void RequestRunner::Propose(const kvrpcpb::Context& context, const RegionView& v
                             multiraft::Proposal proposal, Response* response, Responder done,
                             Finish finish) const {
   proposal.deadline = store_.reader->DeadlineOf(context);
-  if (store_.tables == nullptr || proposal.own_entry ||
-      !store_.tables->Wants(proposal.command, IsBulk(context))) [[likely]]
+  proposal.adds_data = done.demand().adds_data;
+  if (proposal.own_entry || !store_.tables->Wants(proposal.command, done.demand().is_bulk))
+      [[likely]]
     return ProposeAsItIs(context, view, std::move(proposal), response, std::move(done), finish);
   std::string write = std::exchange(proposal.command, {});
   const env::Instant deadline = proposal.deadline;
@@ -197,15 +196,15 @@ void RequestRunner::ProposeAsItIs(const kvrpcpb::Context& context, const RegionV
   if (bytes > max_entry_bytes_) [[unlikely]]
     return Reply(errors::RaftEntryTooLarge(region_id, bytes, max_entry_bytes_), response,
                  std::move(done));
-  Ticket* const ticket = done.ticket();
+  Call& call = done.call();
   proposal.epoch_version = view.region.version();
   proposal.callback = [response, finish,
                        done = std::move(done)](absl::StatusOr<multiraft::Applied> applied) mutable {
     if (applied.ok()) finish(*applied);
     Reply(applied.status(), response, std::move(done));
   };
-  if (store_.history != nullptr && store_.history->Takes(context, view, proposal, ticket)) return;
-  store_.Propose(region_id, std::move(proposal), ticket);
+  if (store_.history->Takes(context, view, proposal, call)) return;
+  store_.writes->Propose(region_id, std::move(proposal), &call.ticket);
 }
 
 }  // namespace flotilla::store

@@ -50,7 +50,7 @@ TableMaker::TableMaker(const Parts& parts, uint64_t min_bytes)
 
 bool TableMaker::Wants(std::string_view command, bool is_bulk) const {
   return command.size() >= min_bytes_ && (is_bulk || min_bytes_ == 0) &&
-         command.starts_with(static_cast<char>(CommandKind::kWrite)) && is_enabled();
+         command.starts_with(static_cast<char>(CommandKind::kWrite));
 }
 
 std::string TableMaker::ConvertNow(std::string command) const {

@@ -11,19 +11,12 @@
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
-#include "common/base/request_sources.h"
 #include "common/engine/kv_engine.h"
 #include "common/metrics/registry.h"
-#include "store/format/cluster_version.h"
 #include "store/format/key_codec.h"
 #include "store/request/read_executor.h"
-#include "tikv/kvrpcpb.pb.h"
 
 namespace flotilla::store {
-
-inline bool IsBulk(const kvrpcpb::Context& context) {
-  return context.request_source() == std::string_view(kLoadSource);
-}
 
 class TableMaker {
  public:
@@ -34,7 +27,6 @@ class TableMaker {
   struct Parts {
     const engine::KvEngine* engine = nullptr;
     const KeyCodec* codec = nullptr;
-    const ClusterVersion* cluster_version = nullptr;
     ReadExecutor* executor = nullptr;
     metrics::Registry* metrics = nullptr;
     uint64_t max_entry_bytes = 0;
@@ -43,7 +35,6 @@ class TableMaker {
   // that to mix ingestions with everything else.
   TableMaker(const Parts& parts, uint64_t min_bytes);
 
-  bool is_enabled() const { return parts_.cluster_version->Has(features::kTableIngestion); }
   bool Wants(std::string_view command, bool is_bulk) const;
   // Returns an ingestion, which needs an entry of its own, or `command` itself. It computes for
   // milliseconds and reads the disk. REQUIRES: Wants(command).

@@ -12,6 +12,7 @@
 #include "common/rpc/done.h"
 #include "store/admission/ticket.h"
 #include "store/region/region_index.h"
+#include "store/tenant/tenants.h"
 #include "store/txn/commands.h"
 
 namespace flotilla::store {
@@ -52,17 +53,12 @@ struct TxnCommand {
   // See LockWaits::Waiter.
   bool holds_locks = false;
   bool keeps_place = false;
-  bool adds_data = false;
-  bool uses_reserve = false;
-  // It is decided on an executor, and its writes may become tables.
-  bool is_bulk = false;
   // No client waits for it, so it may wait for the region's next entry (deferred_commits.h).
   bool is_deferrable = false;
   // Its response has values, which need room among the answers in flight.
   bool returns_values = false;
-  // False: others wait for it, so it passes the queue of writes.
-  bool may_queue = false;
-  // It may be null, and lives until `done` is called.
+  // Both are those of its Call. The ticket may be null, and lives until `done` is called.
+  Demand demand;
   Ticket* ticket = nullptr;
   // Fills in the response. It is called again after each wait for a lock, and if one of its reads
   // has failed for want of the disk. `max_ts`: see txn::Prewrite.

@@ -223,7 +223,7 @@ void TxnScheduler::Evaluate(TaskPtr task, const ReadPermit& permit,
   };
   // Other commands must not wait for room: the requests that take it may wait for their latches.
   const rpc::InFlight* const room = task->command.returns_values ? store_.in_flight : nullptr;
-  const bool is_bulk = task->command.is_bulk;
+  const bool is_bulk = task->command.demand.is_bulk;
   if (const auto decided = is_bulk ? std::nullopt : TryReadKeys(room, decide)) [[likely]]
     return Conclude(std::move(task), permit, *decided);
   const ReadOrder order(task->deadline, task->command.ticket);
@@ -248,8 +248,7 @@ void TxnScheduler::Conclude(TaskPtr task, const ReadPermit& permit, const absl::
   }
   if (status.ok() && decision.blocked != nullptr && WaitForLock(task, *decision.blocked)) return;
   if (!status.ok() || decision.command.empty()) return Finish(std::move(task), std::move(status));
-  const bool makes_tables =
-      store_.tables != nullptr && store_.tables->Wants(decision.command, task->command.is_bulk);
+  const bool makes_tables = store_.tables->Wants(decision.command, task->command.demand.is_bulk);
   makes_tables ? MakeTables(std::move(task)) : Propose(std::move(task));
 }
 
@@ -277,7 +276,7 @@ void TxnScheduler::Propose(TaskPtr task, bool own_entry) {
   TxnCommand& command = task->command;
   TxnDecision& decision = task->decision;
   Ticket* const ticket = command.ticket;
-  const bool is_urgent = !command.may_queue;
+  const bool is_urgent = !command.demand.may_queue;
   task->claim->start_ts = command.start_ts;
   task->claim->locked = std::move(decision.locked);
   task->claim->unlocked = std::move(decision.unlocked);
@@ -288,14 +287,14 @@ void TxnScheduler::Propose(TaskPtr task, bool own_entry) {
   proposal.term = task->decided_in;
   proposal.deadline = task->deadline;
   proposal.epoch_version = command.view->region.version();
-  proposal.uses_reserve = command.uses_reserve;
-  proposal.adds_data = command.adds_data;
+  proposal.uses_reserve = command.demand.uses_reserve;
+  proposal.adds_data = command.demand.adds_data;
   proposal.settled = std::move(task->claim);
   proposal.callback =
       [this, task = std::move(task)](const absl::StatusOr<multiraft::Applied>& applied) mutable {
         Finish(std::move(task), applied.status());
       };
-  store_.Propose(region_id, std::move(proposal), ticket, is_urgent);
+  store_.writes->Propose(region_id, std::move(proposal), ticket, is_urgent);
 }
 
 void TxnScheduler::Finish(TaskPtr task, absl::Status status) {
@@ -352,7 +351,7 @@ void TxnScheduler::Deliver(Wakeups wakeups) {
   for (TaskPtr& task : wakeups.latched) {
     EndStage(task->command.ticket, Ticket::kLocks, store_.clock->Now());
     // Otherwise the commands of a contended key would pass the whole queue one after the other.
-    task->command.may_queue = false;
+    task->command.demand.may_queue = false;
     Resume(std::move(task));
   }
   if (wakeups.starts_sweeps) {

@@ -2,13 +2,14 @@
 
 #include <fmt/format.h>
 
+#include <string_view>
 #include <utility>
 
 #include "common/backup/fence.h"
+#include "common/base/request_sources.h"
 #include "common/errors/errors.h"
 #include "common/rpc/caller_check.h"
 #include "store/request/local_reader.h"
-#include "store/request/table_maker.h"
 #include "store/service/batch_stream.h"
 #include "store/service/unsupported.h"
 #include "store/service/user_guard.h"
@@ -26,7 +27,10 @@ const kvrpcpb::Context& ContextOf(const Call& call) {
 
 // Adds what follows from the class of work. Returns false if the request belongs to no keyspace.
 bool CompleteDemand(const Call& call, bool has_key, Demand& demand) {
-  switch (const WorkClass work = call.method->facts().work) {
+  const WorkClass work = call.method->facts().work;
+  // An erasure latches its whole region.
+  demand.may_queue = work != WorkClass::kUrgent && work != WorkClass::kErasure;
+  switch (work) {
     case WorkClass::kRead:
     case WorkClass::kScan:
       demand.needs_rate = true;
@@ -34,12 +38,12 @@ bool CompleteDemand(const Call& call, bool has_key, Demand& demand) {
       return call.method->facts().has_keys;
     case WorkClass::kWrite:
     case WorkClass::kLock: {
-      const kvrpcpb::Context& context = ContextOf(call);
-      // The source has admitted a mirror's writes under the same quota. A region refuses them
-      // unless it is that mirror's standby.
-      demand.adds_data &= !context.request_source().starts_with(backup::kMirrorSource);
-      demand.needs_rate = demand.adds_data || demand.uses_reserve || work == WorkClass::kLock;
-      demand.is_background = IsBulk(context);
+      const std::string_view source = ContextOf(call).request_source();
+      // A region refuses a mirror's writes unless it is that mirror's standby.
+      demand.is_mirrored = source.starts_with(backup::kMirrorSource);
+      demand.needs_rate = demand.spends_quota() || demand.uses_reserve || work == WorkClass::kLock;
+      demand.is_background = source == kLoadSource;
+      demand.is_bulk = demand.is_background && work == WorkClass::kWrite;
       demand.writes = true;
       return true;
     }
@@ -181,10 +185,6 @@ absl::Status Entrance::Examine(Call& call, std::shared_ptr<Account>& recent) con
   if (method.IsOneOf({WorkClass::kRead, WorkClass::kScan, WorkClass::kWrite, WorkClass::kLock})) {
     parts_.sharing->OnRequest(keyspace, call.charge.came);
   }
-  // `flotilla gc status` names the reader of a snapshot that holds garbage collection back.
-  const uint64_t snapshot = demand.writes ? 0 : method.SnapshotOf(*call.request);
-  if (snapshot != 0 && parts_.readers->WantsCaller(snapshot)) [[unlikely]]
-    parts_.readers->SetCaller(snapshot, call.address());
   return absl::OkStatus();
 }
 

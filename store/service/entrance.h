@@ -13,7 +13,6 @@
 #include "common/env/log_window.h"
 #include "store/admission/sharing.h"
 #include "store/admission/write_queue.h"
-#include "store/concurrency/snapshot_readers.h"
 #include "store/request/method.h"
 
 namespace flotilla::store {
@@ -32,7 +31,6 @@ class Entrance {
     Sharing* sharing = nullptr;
     Tenants* tenants = nullptr;
     WriteQueue* writes = nullptr;
-    SnapshotReaders* readers = nullptr;
     // It may be null where no caller is a user.
     const UserGuard* users = nullptr;
     std::function<kvrpcpb::HealthFeedback()> health;
@@ -51,8 +49,8 @@ class Entrance {
   // 1. Refuses a write for which there is no room, before its request is parsed.
   absl::Status Admit(const Method& method, size_t bytes, env::Duration allowed,
                      env::Instant now) const;
-  // 2. Checks the caller's grants, and finds the account and the flow. `recent` caches the account
-  // of the same caller's previous request.
+  // 2. Checks the caller's grants, and finds the demand, the account and the flow. `recent` caches
+  // the account of the same caller's previous request.
   absl::Status Examine(Call& call, std::shared_ptr<Account>& recent) const;
   // 3. Applies the keyspace's quota and runs the handler, or answers with the `refusal`.
   void Start(Responder done, const absl::Status& refusal) const;

@@ -7,25 +7,20 @@
 #include <utility>
 #include <vector>
 
-#include "common/base/release.h"
 #include "common/pdclient/pd_client.h"
 #include "common/rpc/forwarder.h"
-#include "store/format/cluster_version.h"
 
 namespace flotilla::store {
 
-// Completes `parts`. `pd` and `version` must stay valid until its loop has stopped.
+// Completes `parts`. `pd` must stay valid until its loop has stopped.
 inline std::shared_ptr<rpc::Forwarder> MakeForwarder(rpc::Forwarder::Parts parts,
                                                      std::string own_address,
-                                                     pdclient::PdClient* pd,
-                                                     const ClusterVersion* version) {
+                                                     pdclient::PdClient* pd) {
   parts.header = "tikv-forwarded-host";
   parts.is_self = [own = std::move(own_address)](const std::string& address) {
     return address == own;
   };
-  parts.list_targets = [pd, version](const rpc::Forwarder::TargetsCallback& done) {
-    if (absl::Status status = version->Get().Check(features::kForwarding); !status.ok())
-      return done(status);
+  parts.list_targets = [pd](const rpc::Forwarder::TargetsCallback& done) {
     pd->GetAllStores(/*exclude_tombstones=*/true,
                      [done](const absl::StatusOr<std::vector<metapb::Store>>& stores) {
                        if (!stores.ok()) return done(stores.status());

@@ -6,7 +6,7 @@
 
 #include "common/base/bytes.h"
 #include "common/errors/errors.h"
-#include "common/errors/region_error.h"
+#include "store/request/api_reply.h"
 #include "tikv/tikv_extra.pb.h"
 
 namespace flotilla::store {
@@ -15,16 +15,12 @@ namespace {
 template <typename Refusal>
 std::unique_ptr<google::protobuf::Message> MakeRefusal(const std::string& error) {
   auto refusal = std::make_unique<Refusal>();
-  if constexpr (requires { refusal->set_error(error); }) {
-    refusal->set_error(error);
-  } else if constexpr (requires { refusal->error().abort(); }) {
-    refusal->mutable_error()->set_abort(error);
-  } else if constexpr (requires { refusal->other_error(); }) {
-    refusal->set_other_error(error);
-  } else if constexpr (requires { refusal->region_error(); }) {
-    *refusal->mutable_region_error() = errors::RequestFault(error);
-  }
+  SetFault(error, refusal.get());
   return refusal;
+}
+
+std::unique_ptr<google::protobuf::Message> Acknowledge(const std::string& /*error*/) {
+  return std::make_unique<tikvextra::Acknowledgement>();
 }
 
 constexpr auto kAsText = &MakeRefusal<tikvextra::TextRefusal>;
@@ -52,7 +48,7 @@ constexpr UnsupportedCommand kUnsupported[] = {
     {"KvPrepareFlashbackToVersion", 36, kAsText, kNoFlashback},
     {"KvFlush", 37, kAsKeyError, kNoPipelining},
     {"KvBufferBatchGet", 38, kAsKeyError, kNoPipelining},
-    {"BroadcastTxnStatus", 40, &MakeRefusal<tikvextra::Acknowledgement>, ""},
+    {"BroadcastTxnStatus", 40, &Acknowledge, ""},
     {"ReadIndex", 0, kAsRegionError,
      "read indexes for clients are not supported; use replica_read"},
     {"GetLockWaitHistory", 0, kAsText,

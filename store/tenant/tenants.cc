@@ -62,7 +62,7 @@ absl::Status Tenants::Check(const Charge& charge) const {
   const uint64_t spent = tenant.spent_bytes.load(std::memory_order_relaxed);
   const bool is_overdrawn =
       charge.demand.uses_reserve && tenant.overdraft_bytes > spent + kMinOverdraft;
-  if (spent != 0 && (charge.demand.adds_data || is_overdrawn)) [[unlikely]] {
+  if (spent != 0 && (charge.demand.spends_quota() || is_overdrawn)) [[unlikely]] {
     return errors::kQuotaExceeded.Status(
         accounts_.TextOf(tenant.id), " has reached its size of ",
         config::FormatSize(static_cast<int64_t>(spent)),

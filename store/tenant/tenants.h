@@ -36,20 +36,30 @@ struct TenantLimits {
   bool is_audited = false;
 };
 
-// What a request asks of its keyspace.
+// What a request asks of its keyspace, of the queues and of the disk. The entrance decides it.
 struct Demand {
   // It counts for the quota's rate, and may wait for it.
   bool needs_rate = false;
   bool writes = false;
+  // A full disk and a spent quota refuse it. Locks and the records of deletions take a little space
+  // too, but nothing could be freed without them.
   bool adds_data = false;
-  // Its client declares that it adds data in order to free space.
+  // It adds data in order to free space, which both allow up to a bound.
   bool uses_reserve = false;
+  // The mirror's source has admitted it under the same quota, so only the disk refuses its data.
+  bool is_mirrored = false;
+  // It may wait in the queue of writes although it holds latches.
+  bool may_queue = false;
+  // It is a part of a load, and may become tables.
+  bool is_bulk = false;
   // Nothing holds it back.
   bool ends_transaction = false;
   // It is audited in every keyspace.
   bool destroys = false;
   bool reads_range = false;
   bool is_background = false;
+
+  bool spends_quota() const { return adds_data && !is_mirrored; }
 };
 
 // One request on an account.

@@ -14,7 +14,6 @@
 #include "tests/fuzz/fuzz_target.h"
 #include "tests/fuzz/seed_messages.h"
 #include "tests/store/kv/direct_txns.h"
-#include "tests/store/service/test_entrance.h"
 #include "tikv/tikvpb.pb.h"
 
 namespace flotilla::fuzz {
@@ -45,8 +44,10 @@ struct Unary<method> {
     }
     Response response;
     int answers = 0;
-    Api* const api = std::get<Api*>(std::tuple(store.region->api.get(), &store.api));
-    (api->*method)(request, &response, Finish{[&answers](absl::Status) { ++answers; }});
+    Api* const api = std::get<Api*>(std::tuple(store.region->api, &store.api));
+    (api->*method)(
+        request, &response,
+        store.region->Examined(request, &response, [&answers](absl::Status) { ++answers; }));
     store.Drain();
     CHECK_EQ(answers, 1) << request.DebugString();
     response.SerializeAsString();
@@ -85,13 +86,8 @@ void CallBatch(DirectTxns& store, std::string_view wire, bool as_is) {
   }
   const bool fits = frame.requests_size() == frame.request_ids_size();
   const int sent = fits ? frame.requests_size() : 1;
-  metrics::Registry metrics;
-  const env::ManualClock clock;
-  store::TestEntrance entrance(region.dependencies.codec, &region.replicator, &clock, {});
   const auto control = std::make_shared<NoStream>();
-  store::CoprocessorApi coprocessor(region.dependencies, region.limits, &store.api, &metrics);
-  const auto stream = store::BatchStream::AcceptorFor(
-      &entrance.With(region.api.get(), &store.api, &coprocessor))(control);
+  const auto stream = store::BatchStream::AcceptorFor(&region.parts->entrance)(control);
   stream->OnIncoming(&frame);
   store.Drain();
   int answered = 0;
@@ -141,6 +137,9 @@ class KvRequestTarget final : public FuzzTarget {
     FuzzInput in(input);
     DirectRegion region(in.Bool() ? ApiVersion::kV2 : ApiVersion::kV1);
     DirectTxns store(&region);
+    store::CoprocessorApi coprocessor(region.dependencies, region.limits, &store.api,
+                                      &region.metrics);
+    coprocessor.AddMethods(region.parts->entrance.methods());
     for (int i = 0; i < kMaxRequests && !in.empty(); ++i) {
       const uint8_t which = in.Byte();
       const bool as_is = (which & 0x80) != 0;

@@ -64,17 +64,22 @@ SimStore::SimStore(const Parts& parts, const StoreClusterOptions& options)
                                .engine = parts.engine,
                                .clock = parts.process,
                                .reader = reader_.get(),
-                               .replicator = host_.get(),
                                .executor = reads_.get(),
+                               .key_executor = reads_.get(),
+                               .in_flight = in_flight_.get(),
                                .splitter = splitter_.get(),
                                .slow_score = [host = host_.get()] { return host->SlowScore(); }};
-  api_ = std::make_unique<KvApi>(of_apis, KvLimits{});
-  group_api_ = std::make_unique<GroupApi>(of_apis, KvLimits{}, &groups_);
+  requests_ = std::make_unique<RequestParts>(of_apis, host_.get());
+  requests_->writes.SetWaker(parts.process->Add(&requests_->writes));
+  group_api_ = std::make_unique<GroupApi>(requests_->dependencies, KvLimits{}, &groups_);
   manager_->Connect(host_.get(), split_checker_.get(), /*load=*/nullptr);
   Recover(parts);
 }
 
-SimStore::~SimStore() { host_.reset(); }
+SimStore::~SimStore() {
+  requests_->writes.Stop();
+  host_.reset();
+}
 
 void SimStore::Recover(const Parts& parts) {
   auto recovered = RecoverRegions(*parts.engine, *parts.log_engine, hub_);

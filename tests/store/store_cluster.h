@@ -26,6 +26,7 @@
 #include "tests/memory/memory_log_engine.h"
 #include "tests/store/fake_pd.h"
 #include "tests/store/region_history.h"
+#include "tests/store/request_parts.h"
 #include "tests/store/snapshot_links.h"
 #include "tests/support/fault_network.h"
 #include "tests/support/nemesis.h"
@@ -158,7 +159,7 @@ class SimStore {
   SimStore(const Parts& parts, const StoreClusterOptions& options);
   ~SimStore();
 
-  KvApi& api() { return *api_; }
+  KvApi& api() { return requests_->kv; }
   GroupApi& group_api() { return *group_api_; }
   RegionIndex& index() { return index_; }
   RegionManager& manager() { return *manager_; }
@@ -188,7 +189,7 @@ class SimStore {
   std::unique_ptr<PdRegionSplitter> splitter_;
   std::unique_ptr<SplitChecker> split_checker_;
   std::unique_ptr<InstructionHandler> instructions_;
-  std::unique_ptr<KvApi> api_;
+  std::unique_ptr<RequestParts> requests_;
   std::unique_ptr<GroupApi> group_api_;
 };
 

@@ -16,6 +16,7 @@
 #include "common/base/check.h"
 #include "tests/sim/cluster.h"
 #include "tests/sim/scenarios/txn_requests.h"
+#include "tests/store/examined_call.h"
 
 namespace flotilla::sim {
 
@@ -74,8 +75,10 @@ class TxnClusterTest : public ::testing::Test {
       EXPECT_TRUE(status.ok()) << status;
       ++call->answers;
     };
-    (node.core().txns().api().*Method<Request>::kHandler)(call->request, &call->response,
-                                                          {std::move(done)});
+    (node.core().txns().api().*Method<Request>::kHandler)(
+        call->request, &call->response,
+        store::ExaminedCall(node.core().entrance(), call->request, &call->response,
+                            std::move(done)));
     return call;
   }
   template <typename Request>
@@ -135,6 +138,9 @@ class TxnClusterTest : public ::testing::Test {
   // The region of the one key goes into that of the other.
   void BeginMerge(const std::string& source, const std::string& target);
   bool IsOneRegion(const std::string& key, const std::string& other);
+  // The options of a client of this cluster.
+  client::ClientOptions LibraryOptions() const;
+  void DeleteKeyspaceInPd(const std::string& name);
   // Entries are committed, and take no effect there.
   static void HoldApply(StoreNode& node, bool hold);
   // Its entries are not committed.

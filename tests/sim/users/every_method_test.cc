@@ -1,5 +1,6 @@
 // Generated from the methods that stores and PD serve: a user who owns one keyspace calls each of
-// them, with a key of another keyspace in each field in turn.
+// them, with a key of another keyspace in each field in turn. Each field of a store's responses
+// gets such a key too.
 #include <algorithm>
 #include <array>
 #include <set>
@@ -42,6 +43,61 @@ constexpr std::array<std::string_view, 12> kNotForUsers = {"backup.Backup/",
                                                            "tikvpb.Tikv/MvccGetByStartTs",
                                                            "flotilla.raft.v1.",
                                                            "flotilla.inspection.v1."};
+
+// UserGuard must remove the keys of others from any other field of bytes in a response.
+const std::set<std::string_view> kNotScreened = {
+    // These have the keys that the request names, or what is stored under them.
+    "coprocessor.Response.data", "coprocessor.Response.range",
+    "flotilla.backup.v1.ExportResponse.resume_key", "flotilla.backup.v1.ExportResponse.rows",
+    "flotilla.dataset.v1.ScanResponse.kvs", "flotilla.feed.v1.ReadResponse.bookmark",
+    "flotilla.feed.v1.ReadResponse.events", "flotilla.feed.v1.ReadResponse.resume_key",
+    "flotilla.group.v1.Value.value", "flotilla.query.v1.MapResponse.not_json_key",
+    "flotilla.query.v1.MapResponse.quoted_number_paths", "flotilla.query.v1.MapResponse.resume_key",
+    "flotilla.query.v1.MapResponse.values", "flotilla.txn.v1.ListWaitersResponse.waiters",
+    "kvrpcpb.AlreadyExist.key", "kvrpcpb.AssertionFailed.key", "kvrpcpb.CommitTsExpired.key",
+    "kvrpcpb.Deadlock.lock_key", "kvrpcpb.GetResponse.value", "kvrpcpb.KvPair.key",
+    "kvrpcpb.KvPair.value", "kvrpcpb.LockInfo.key", "kvrpcpb.MvccInfo.values",
+    "kvrpcpb.MvccInfo.writes", "kvrpcpb.MvccLock.short_value",
+    "kvrpcpb.PessimisticLockKeyResult.value", "kvrpcpb.PessimisticLockResponse.values",
+    "kvrpcpb.RawBatchScanResponse.kvs", "kvrpcpb.RawCASResponse.previous_value",
+    "kvrpcpb.RawGetResponse.value", "kvrpcpb.RawScanResponse.kvs", "kvrpcpb.TxnLockNotFound.key",
+    "kvrpcpb.TxnNotFound.primary_key", "kvrpcpb.WriteConflict.key",
+    // A client needs the primary key of a transaction that it meets.
+    "kvrpcpb.LockInfo.primary_lock", "kvrpcpb.MvccLock.primary", "kvrpcpb.WriteConflict.primary",
+    // These are texts about the request.
+    "flotilla.backup.v1.ExportResponse.error", "flotilla.feed.v1.ReadResponse.error",
+    "flotilla.query.v1.MapResponse.error",
+    // These are copied from `regions` after that was screened.
+    "kvrpcpb.SplitRegionResponse.left", "kvrpcpb.SplitRegionResponse.right",
+    // Stores leave it empty.
+    "errorpb.BucketVersionNotMatch.keys"};
+
+using FieldPath = std::vector<const FieldDescriptor*>;
+
+// Adds the path to each field of bytes that must be screened.
+void FindScreened(const google::protobuf::Descriptor& type, FieldPath path,
+                  std::vector<FieldPath>& found) {
+  path.emplace_back();
+  for (int i = 0; i < type.field_count(); ++i) {
+    const FieldDescriptor* const field = path.back() = type.field(i);
+    if (kNotScreened.contains(field->full_name())) continue;
+    if (field->type() == FieldDescriptor::TYPE_BYTES) found.push_back(path);
+    if (field->message_type() != nullptr) FindScreened(*field->message_type(), path, found);
+  }
+}
+
+Message* AddPart(Message* message, const FieldDescriptor* field) {
+  const google::protobuf::Reflection& fields = *message->GetReflection();
+  return field->is_repeated() ? fields.AddMessage(message, field)
+                              : fields.MutableMessage(message, field);
+}
+
+void SetBytes(Message* message, const FieldPath& path, const std::string& bytes) {
+  for (size_t i = 0; i + 1 < path.size(); ++i) message = AddPart(message, path[i]);
+  const google::protobuf::Reflection& fields = *message->GetReflection();
+  path.back()->is_repeated() ? fields.AddString(message, path.back(), bytes)
+                             : fields.SetString(message, path.back(), bytes);
+}
 
 struct KeyField {
   Message* holder;
@@ -195,6 +251,67 @@ TEST_F(EveryMethodTest, AStoreChecksEachKeyOfEachCommandInABatch) {
   }
   stream->OnClosed(absl::OkStatus());
   EXPECT_GT(refused_, 100);
+}
+
+TEST_F(EveryMethodTest, AStoreScreensEachFieldOfEachResponse) {
+  store::Entrance& entrance = node(0).core().entrance();
+  size_t screened = 0;
+  for (const auto& method : entrance.methods().all()) {
+    const store::Method::Facts& facts = method->facts();
+    if (!facts.rpc.callers.has_users) continue;
+    std::vector<FieldPath> paths;
+    FindScreened(*facts.response->GetDescriptor(), {}, paths);
+    for (const FieldPath& path : paths) {
+      const std::unique_ptr<Message> request(facts.request->New());
+      const std::unique_ptr<Message> response(facts.response->New());
+      SetBytes(response.get(), path, foreign_);
+      const store::Responder done([](const absl::Status&) {});
+      store::Call& call = done.call();
+      call.method = method.get();
+      call.request = request.get();
+      call.response = response.get();
+      call.caller = node(0).server().Identify("user-owner");
+      entrance.OnAnswered(call);
+      EXPECT_THAT(response->ShortDebugString(), Not(HasSubstr(kSecret)))
+          << facts.rpc.name << ": screen " << path.back()->full_name()
+          << " in ForeignKeysIn or UserGuard, or list it in kNotScreened";
+    }
+    screened += paths.size();
+  }
+  EXPECT_GT(screened, 200U);
+}
+
+// The entrance finds these fields by their names, and this test by their types.
+TEST_F(EveryMethodTest, TheEntranceFindsEachContextAndEachError) {
+  for (const auto& method : node(0).core().entrance().methods().all()) {
+    const store::Method::Facts& facts = method->facts();
+    const std::unique_ptr<Message> request(facts.request->New());
+    for (int i = 0; i < request->GetDescriptor()->field_count(); ++i) {
+      const FieldDescriptor* const field = request->GetDescriptor()->field(i);
+      if (field->message_type() != kvrpcpb::Context::descriptor()) continue;
+      EXPECT_EQ(method->ContextOf(*request), AddPart(request.get(), field)) << field->full_name();
+    }
+    const std::unique_ptr<Message> response(facts.response->New());
+    const auto is_error = [&] {
+      return method->RegionErrorIn(*response) != nullptr || method->HasKeyErrorIn(*response);
+    };
+    for (int i = 0; i < response->GetDescriptor()->field_count(); ++i) {
+      const FieldDescriptor* const field = response->GetDescriptor()->field(i);
+      if (field->message_type() != kvrpcpb::KeyError::descriptor() &&
+          field->message_type() != errorpb::Error::descriptor()) {
+        continue;
+      }
+      AddPart(response.get(), field);
+      EXPECT_TRUE(is_error()) << field->full_name();
+      response->Clear();
+    }
+    method->Refuse(
+        absl::InvalidArgumentError("a fault"), response.get(), [&](const absl::Status& status) {
+          EXPECT_TRUE(!status.ok() || is_error()) << facts.rpc.name;
+          EXPECT_THAT(status.ToString() + response->ShortDebugString(), HasSubstr("a fault"))
+              << facts.rpc.name;
+        });
+  }
 }
 
 TEST_F(EveryMethodTest, ReadersWriteNothingAndWritersSplitNothing) {

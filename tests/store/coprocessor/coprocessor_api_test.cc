@@ -286,8 +286,7 @@ TEST_F(CoprocessorTest, PlansOnSeveralThreadsGiveTheAnswersOfOne) {
     expected.push_back(Select(requests.back()));
     ASSERT_EQ(expected.back().size(), row_counts[i % std::size(dags)]);
   }
-  const rpc::InFlight in_flight({.requests = 100, .bytes = 1 << 30}, &region_.metrics);
-  ReadPool pool({.keys = {}, .scans = {}, .plans = {2, 2}}, &region_.clock, &in_flight,
+  ReadPool pool({.keys = {}, .scans = {}, .plans = {2, 2}}, &region_.clock, &region_.in_flight,
                 &region_.metrics);
   metrics::Registry metrics;
   CoprocessorApi api(region_.dependencies, {}, &txns_.api, &metrics, pool.plans());

@@ -43,7 +43,7 @@ class ImportTest : public ::testing::Test {
 
   void Restart() {
     api_ = std::make_unique<ImportApi>(
-        txns_.WithTables(region_.dependencies), region_.limits,
+        region_.dependencies, region_.limits,
         ImportApi::Parts{&txns_.api,
                          &txns_.scheduler,
                          &region_.index,

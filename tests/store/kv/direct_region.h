@@ -10,11 +10,12 @@
 #include <vector>
 
 #include "common/base/check.h"
-#include "store/kv/kv_api.h"
 #include "store/peer/region_peer.h"
 #include "store/peer/region_state_machine.h"
 #include "tests/memory/memory_file_system.h"
 #include "tests/memory/memory_kv_engine.h"
+#include "tests/store/examined_call.h"
+#include "tests/store/request_parts.h"
 #include "tests/store/run_job.h"
 
 namespace flotilla::store {
@@ -90,10 +91,15 @@ struct DirectRegion {
   static constexpr uint64_t kCluster = 77;
   static constexpr uint64_t kReserve = 1000;
 
-  explicit DirectRegion(ApiVersion version) { UseApi(version); }
+  explicit DirectRegion(ApiVersion version) {
+    dependencies.key_executor = &executor;
+    dependencies.in_flight = &in_flight;
+    UseApi(version);
+  }
 
   // The region begins anew; its data stay.
   void UseApi(ApiVersion version) {
+    parts.reset();
     codec = std::make_unique<KeyCodec>(version);
     metapb::Region meta;
     meta.set_id(kRegion);
@@ -131,7 +137,6 @@ struct DirectRegion {
     on.engine = &engine;
     on.clock = &clock;
     on.reader = reader.get();
-    on.replicator = &replicator;
     on.executor = &executor;
     on.splitter = &splitter;
     on.slow_score = [this] { return slow_score; };
@@ -140,7 +145,14 @@ struct DirectRegion {
       std::move(done)(absl::OkStatus());
     };
     limits = {.max_entry_bytes = 1 << 20, .max_scan_bytes = max_scan_bytes};
-    api = std::make_unique<KvApi>(on, limits);
+    parts = std::make_unique<RequestParts>(on, &replicator, limits, min_table_bytes);
+    dependencies = parts->dependencies;
+    api = &parts->kv;
+  }
+
+  // A handler needs this call if the request's demand matters, as on a full disk.
+  Responder Examined(const auto& request, auto* response, rpc::Done done) const {
+    return ExaminedCall(parts->entrance, request, response, std::move(done));
   }
 
   // What a client that knows the region writes into its requests.
@@ -161,12 +173,14 @@ struct DirectRegion {
   }
   const RegionView& view() const { return *index.All().front(); }
 
-  // Before UseApi.
+  // Set these two before UseApi.
   uint64_t max_scan_bytes = 4096;
+  uint64_t min_table_bytes = 100'000;
   env::MemoryFileSystem files;
   engine::MemoryKvEngine engine{&files};
   env::ManualClock clock;
   metrics::Registry metrics;
+  rpc::InFlight in_flight{{}, &metrics};
   // Looks when a test runs it.
   disk::DiskReserve reserve{&files, ".", kReserve, &clock, &metrics};
   DiskRoom room{StoreId(kStore), &reserve, &metrics};
@@ -185,7 +199,8 @@ struct DirectRegion {
   // The engine ranges of the last UnsafeDestroyRange that was accepted.
   std::vector<KeyRange> destroyed;
   KvLimits limits;
-  std::unique_ptr<KvApi> api;
+  std::unique_ptr<RequestParts> parts;
+  KvApi* api = nullptr;
 };
 
 }  // namespace flotilla::store

@@ -42,7 +42,8 @@ class DiskReadTest : public ::testing::Test, private env::Scheduler {
   }
 
   DirectRegion region_;
-  rpc::InFlight in_flight_{{.requests = 100, .bytes = 16 << 20}, &region_.metrics};
+  metrics::Registry metrics_;
+  rpc::InFlight in_flight_{{.requests = 100, .bytes = 16 << 20}, &metrics_};
   ReadLane lane_{&region_.clock, &in_flight_, {.has_only_keys = true}};
   bool is_cold_ = false;
 

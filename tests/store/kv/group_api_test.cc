@@ -44,10 +44,11 @@ class GroupApiTest : public ::testing::Test {
     Put(key, "");
     next_.mutable_mutations()->rbegin()->set_remove(true);
   }
+  void SetUp() override { api_.AddMethods(region_.parts->entrance.methods()); }
   group::v1::WriteResponse Write() {
     region_.FillContext(next_.mutable_context());
     group::v1::WriteResponse response;
-    api_.Write(next_, &response, {[](const absl::Status&) {}});
+    api_.Write(next_, &response, region_.Examined(next_, &response, [](const absl::Status&) {}));
     next_.Clear();
     return response;
   }
@@ -71,8 +72,7 @@ class GroupApiTest : public ::testing::Test {
   DirectRegion region_{ApiVersion::kV2};
   FakePd pd_;
   KeyGroups groups_{region_.codec.get(), &pd_, &region_.clock};
-  ClusterVersion version_{kRelease0_2};
-  GroupApi api_{region_.dependencies, {}, &groups_, &version_};
+  GroupApi api_{region_.dependencies, {}, &groups_};
   group::v1::WriteRequest next_;
 };
 
@@ -162,17 +162,6 @@ TEST_F(GroupApiTest, GroupsAreServedWhilePdIsAway) {
   EXPECT_EQ(Get({"g:a", "g:b"}), "--");
   pd_.down = absl::OkStatus();
   EXPECT_THAT(Get({"g:a", "h:a"}), StartsWith("SeveralGroups"));
-}
-
-TEST_F(GroupApiTest, TheNewCommandWaitsForTheClustersVersion) {
-  const ClusterVersion old;
-  GroupApi api(region_.dependencies, {}, &groups_, &old);
-  Expect("g:a", std::nullopt);
-  region_.FillContext(next_.mutable_context());
-  group::v1::WriteResponse response;
-  api.Write(next_, &response, {[](const absl::Status&) {}});
-  EXPECT_THAT(response.region_error().message(), ::testing::HasSubstr("cluster version 0.2.0"));
-  EXPECT_EQ(region_.replicator.proposals, 0);
 }
 
 TEST_F(GroupApiTest, AFullDiskAllowsOnlyDeletions) {

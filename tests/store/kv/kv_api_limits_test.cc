@@ -39,10 +39,10 @@ class KvApiLimitsTest : public ::testing::TestWithParam<ApiVersion> {
   Response Call(const Request& request, void (KvApi::*method)(const Request&, Response*, Finish)) {
     Response response;
     int answers = 0;
-    (region_.api.get()->*method)(request, &response, Finish{[&](absl::Status status) {
-                                   EXPECT_TRUE(status.ok()) << status;
-                                   ++answers;
-                                 }});
+    (region_.api->*method)(request, &response, Finish{[&](absl::Status status) {
+                             EXPECT_TRUE(status.ok()) << status;
+                             ++answers;
+                           }});
     EXPECT_EQ(answers, 1);
     return response;
   }

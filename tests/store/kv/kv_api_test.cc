@@ -35,14 +35,16 @@ class KvApiTest : public ::testing::Test {
     return request;
   }
 
-  template <typename Request, typename Response, typename Finish>
-  Response Call(const Request& request, void (KvApi::*method)(const Request&, Response*, Finish)) {
+  template <typename Request, typename Response>
+  Response Call(const Request& request,
+                void (KvApi::*method)(const Request&, Response*, Responder)) {
     Response response;
     int answers = 0;
-    (region_.api.get()->*method)(request, &response, Finish{[&](absl::Status status) {
-                                   rpc_status_ = std::move(status);
-                                   ++answers;
-                                 }});
+    const auto done = [&](absl::Status status) {
+      rpc_status_ = std::move(status);
+      ++answers;
+    };
+    (region_.api->*method)(request, &response, region_.Examined(request, &response, done));
     EXPECT_EQ(answers, 1);
     return response;
   }

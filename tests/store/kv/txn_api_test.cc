@@ -42,7 +42,9 @@ class TxnApiTest : public ::testing::Test {
     region_.FillContext(request.mutable_context());
     Response response;
     bool is_answered = false;
-    (txns_.api.*handler)(request, &response, {[&](const absl::Status&) { is_answered = true; }});
+    (txns_.api.*handler)(
+        request, &response,
+        region_.Examined(request, &response, [&](const absl::Status&) { is_answered = true; }));
     for (int i = 0; i < 100 && !is_answered; ++i) Pass(std::chrono::milliseconds(1));
     CHECK(is_answered);
     return response;
@@ -380,13 +382,30 @@ TEST_F(TxnApiTest, DeleteRangeNeedsBothBoundsInItsKeyspace) {
     EXPECT_THAT(error, StartsWith("InvalidRange"));
   }
   EXPECT_EQ(error_of(Key("k"), Key("k")), "");
-  // A store that has just started may not know yet that feeds need a record of it.
-  error_of(Key(""), next_keyspace);
   EXPECT_TRUE(Exists("k"));
-  txns_.version.Raise(kRelease0_2);
-  txns_.version.Raise(kRelease0_2);
   EXPECT_EQ(error_of(Key(""), next_keyspace), "");
   EXPECT_FALSE(Exists("k"));
+}
+
+TEST_F(TxnApiTest, ACommitRecordWithoutItsValueFailsTheRequestAndNotTheStore) {
+  kvrpcpb::PrewriteRequest prewrite = OnePhase(PrewriteOf(Now(), {"k"}));
+  prewrite.mutable_mutations(0)->set_value(std::string(1000, 'v'));
+  ASSERT_NE(Prewrite(prewrite).one_pc_commit_ts(), 0u);
+  Write("other");
+  const auto batch = region_.engine.NewBatch();
+  batch->DeleteRange(engine::ColumnFamily::kDefault,
+                     region_.codec->EncodeRange(Key("k"), Key("l")));
+  ASSERT_TRUE(region_.engine.Write(*batch).ok());
+
+  kvrpcpb::GetRequest get;
+  get.set_key(Key("k"));
+  get.set_version(Now());
+  EXPECT_THAT(Ask(&TxnApi::KvGet, get).error().abort(), HasSubstr("transactional data is damaged"));
+  kvrpcpb::PessimisticLockRequest lock = LockOf(Now());
+  lock.set_return_values(true);
+  EXPECT_THAT(AbortOf(Ask(&TxnApi::KvPessimisticLock, lock)),
+              HasSubstr("transactional data is damaged"));
+  EXPECT_TRUE(Exists("other"));
 }
 
 }  // namespace

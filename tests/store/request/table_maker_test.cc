@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include "common/base/proto_text.h"
+#include "common/base/request_sources.h"
 #include "store/operation/ingest.h"
 #include "tests/store/kv/direct_region.h"
 
@@ -16,8 +17,8 @@ using engine::ColumnFamily;
 class TableMakerTest : public ::testing::Test {
  protected:
   TableMakerTest() {
-    region_.dependencies.tables = &tables_;
-    region_.api = std::make_unique<KvApi>(region_.dependencies, region_.limits);
+    region_.min_table_bytes = 1000;
+    region_.UseApi(ApiVersion::kV1);
     region_.engine.SetFlushListener([this] { ++flushes_; });
   }
 
@@ -37,7 +38,8 @@ class TableMakerTest : public ::testing::Test {
   bool BecomesTables(const kvrpcpb::RawBatchPutRequest& request) {
     const int before = region_.replicator.ingestions;
     kvrpcpb::RawBatchPutResponse response;
-    region_.api->RawBatchPut(request, &response, {[](const absl::Status&) {}});
+    region_.api->RawBatchPut(request, &response,
+                             region_.Examined(request, &response, [](const absl::Status&) {}));
     EXPECT_EQ(OneLineText(response), "");
     for (const kvrpcpb::KvPair& pair : request.pairs()) EXPECT_TRUE(Has(pair.key())) << pair.key();
     return region_.replicator.ingestions > before;
@@ -47,10 +49,6 @@ class TableMakerTest : public ::testing::Test {
   }
 
   DirectRegion region_{ApiVersion::kV1};
-  ClusterVersion version_{kRelease0_4};
-  TableMaker::Parts parts_{&region_.engine,   region_.codec.get(), &version_,
-                           &region_.executor, &region_.metrics,    region_.limits.max_entry_bytes};
-  TableMaker tables_{parts_, /*min_bytes=*/1000};
   int flushes_ = 0;
 };
 
@@ -66,14 +64,6 @@ TEST_F(TableMakerTest, OnlyLargeLoadsOfEmptyRangesBecomeTables) {
   *with_a_key_twice.add_pairs() = with_a_key_twice.pairs(0);
   EXPECT_FALSE(BecomesTables(with_a_key_twice));
   EXPECT_EQ(region_.published->traffic.keys_ingested, 200U);
-}
-
-TEST_F(TableMakerTest, OlderStoresGetNoTables) {
-  const ClusterVersion older(kRelease0_3);
-  const std::string write = WriteCommand(3, 0).Take() + std::string(1000, 'x');
-  EXPECT_TRUE(tables_.Wants(write, /*is_bulk=*/true));
-  parts_.cluster_version = &older;
-  EXPECT_FALSE(TableMaker(parts_, 1000).Wants(write, /*is_bulk=*/true));
 }
 
 TEST_F(TableMakerTest, TheSweeperLearnsOfValuesThatExpire) {
@@ -98,7 +88,7 @@ TEST_F(TableMakerTest, ACrashLeavesNoTableWithoutTheCommandsBeforeIt) {
 TEST_F(TableMakerTest, TablesForAnotherVersionOfTheRegionAreRefused) {
   WriteCommand write(/*version=*/2, 0);
   write.Put(*region_.codec, "key", "value", 0);
-  const std::string ingestion = tables_.ConvertNow(std::move(write).Take());
+  const std::string ingestion = region_.parts->tables.ConvertNow(std::move(write).Take());
   ASSERT_EQ(ingestion.front(), static_cast<char>(CommandKind::kIngest));
   EXPECT_FALSE(region_.machine->NeedsIngestion(ingestion));
   DirectContext context(&region_.engine);

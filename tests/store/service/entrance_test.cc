@@ -23,9 +23,9 @@
 #include "tests/common/rpc/loopback.h"
 #include "tests/memory/memory_file_system.h"
 #include "tests/memory/memory_kv_engine.h"
+#include "tests/store/request_parts.h"
 #include "tests/store/run_job.h"
 #include "tests/store/service/stream_clients.h"
-#include "tests/store/service/test_entrance.h"
 #include "tests/support/await.h"
 
 namespace flotilla::store {
@@ -62,7 +62,7 @@ struct Commits {
 
 class KvServiceTest : public ::testing::Test {
  protected:
-  void SetUp() override {
+  KvDependencies Dependencies() {
     KvDependencies on;
     on.store_id = StoreId(1);
     on.cluster_id = ClusterId(7);
@@ -70,13 +70,14 @@ class KvServiceTest : public ::testing::Test {
     on.engine = &engine_;
     on.clock = &clock_;
     on.reader = &reader_;
-    on.replicator = &groups_;
-    on.writes = &store_.writes;
-    on.executor = &executor_;
+    on.executor = on.key_executor = &executor_;
+    on.in_flight = &in_flight_;
     on.splitter = &splitter_;
     on.slow_score = [this] { return slow_score_(); };
-    api_ = std::make_unique<KvApi>(on, KvLimits{});
-    Entrance& entrance = store_.With(api_.get());
+    return on;
+  }
+  void SetUp() override {
+    Entrance& entrance = store_.entrance;
     entrance.methods().Add(
         &Commits::Commit, &commits_,
         {"tikvpb.Tikv/KvCommit", kApplications, WorkClass::kUrgent, ItsKeys<auth::kWrite>});
@@ -128,14 +129,14 @@ class KvServiceTest : public ::testing::Test {
   const KeyCodec codec_{ApiVersion::kV1};
   RegionIndex index_;
   NoGroups groups_;
-  TestEntrance store_{&codec_, &groups_, &clock_};
   DirectExecutor executor_;
   NoSplits splitter_;
   std::function<double()> slow_score_ = [] { return 1; };
   LocalReader reader_{StoreId(1), &index_, &groups_, &clock_};
-  std::unique_ptr<KvApi> api_;
   Commits commits_;
-  rpc::InFlight& in_flight_ = store_.in_flight;
+  metrics::Registry metrics_;
+  rpc::InFlight in_flight_{{.requests = 4096, .bytes = 1 << 20}, &metrics_};
+  RequestParts store_{Dependencies(), &groups_};
   rpc::TestServer server_{rpc::ServerOptions{.max_receive_bytes = 2047 * kMiB}};
   rpc::TestClient client_;
   std::shared_ptr<rpc::Channel> channel_;

@@ -7,28 +7,25 @@
 #include "common/rpc/batch_client.h"
 #include "tests/common/rpc/loopback.h"
 #include "tests/store/kv/direct_txns.h"
-#include "tests/store/service/test_entrance.h"
 
 namespace flotilla::store {
 namespace {
 
 TEST(ReaderNameTest, AStreamNamesItsClientIfItReadsAnOldSnapshot) {
-  const env::SystemClock clock;
   DirectRegion region(ApiVersion::kV2);
   DirectTxns txns(&region);
-  TestEntrance store(region.dependencies.codec, &region.replicator, &clock);
-  SnapshotReaders& readers = store.readers;
+  SnapshotReaders& readers = txns.readers;
   rpc::TestServer server{rpc::ServerOptions()};
-  store.With(region.api.get(), &txns.api).Bind(server.server());
+  region.parts->entrance.Bind(server.server());
   server.Start();
   readers.OnRead(100);
   readers.EndWindow();
   rpc::TestClient client;
   rpc::BatchClient batch(&client.loop(), client.pool().Get(server.address()), {}, env::Random(1));
   for (const uint64_t version : {200u, 100u}) {
-    // It names no region, so it is refused before it reads.
     rpc::BatchClient::Request request;
     request.mutable_scan()->set_version(version);
+    region.FillContext(request.mutable_scan()->mutable_context());
     rpc::Box<bool> answered;
     batch.Send(std::move(request), rpc::kTestDeadline,
                [answered](const auto& response) { answered.Set(response.ok()); });

@@ -16,7 +16,6 @@
 #include "common/rpc/event_loop.h"
 #include "tests/common/rpc/loopback.h"
 #include "tests/store/kv/direct_region.h"
-#include "tests/store/service/test_entrance.h"
 #include "tikv/tikv_extra.pb.h"
 
 namespace flotilla::store {
@@ -62,7 +61,7 @@ class BatchExchange final : public rpc::ClientStreamHandler {
 class UnsupportedTest : public ::testing::Test {
  protected:
   void SetUp() override {
-    store_.With(region_.api.get()).Bind(server_.server());
+    region_.parts->entrance.Bind(server_.server());
     server_.Start();
     channel_ = client_.pool().Get(server_.address());
   }
@@ -88,8 +87,6 @@ class UnsupportedTest : public ::testing::Test {
   }
 
   DirectRegion region_{ApiVersion::kV1};
-  env::SystemClock clock_;
-  TestEntrance store_{region_.dependencies.codec, &region_.replicator, &clock_};
   rpc::TestServer server_{rpc::ServerOptions()};
   rpc::TestClient client_;
   std::shared_ptr<rpc::Channel> channel_;
@@ -144,10 +141,10 @@ TEST_F(UnsupportedTest, ARequestThatEndsItsStreamGetsNoEmptyResponse) {
 }
 
 TEST_F(UnsupportedTest, UnsafeDestroyRangeIsNeverRefusedWithOnlyARegionError) {
-  store_.in_flight.Grow(4096, 0);
+  region_.in_flight.Grow(rpc::InFlightLimits().requests, 0);
   EXPECT_THAT(Ask<kvrpcpb::UnsafeDestroyRangeResponse>("UnsafeDestroyRange").error(),
               HasSubstr("InvalidRange"));
-  store_.in_flight.Leave(4096, 0);
+  region_.in_flight.Leave(rpc::InFlightLimits().requests, 0);
 }
 
 }  // namespace
