@@ -34,8 +34,9 @@ class BackupTest : public TxnClusterTest {
     Address(store, key, *request.mutable_context());
     Response response;
     bool is_done = false;
-    (store.core().backups().*handler)(request, &response,
-                                      [&](const absl::Status&) { is_done = true; });
+    const auto done = [&](const absl::Status&) { is_done = true; };
+    (store.core().backups().*handler)(
+        request, &response, store::ExaminedCall(store.core().entrance(), request, &response, done));
     meanwhile();
     CHECK(RunUntil([&] { return is_done; }));
     return response;
@@ -121,6 +122,17 @@ TEST_F(BackupTest, Failure1NothingCommitsBelowAnExportAfterIt) {
     ASSERT_TRUE(IsOk(Export(node(reader), version)));
     EXPECT_GT(Do(txn.OnePhase({left_})).one_pc_commit_ts(), version);
   }
+}
+
+TEST_F(BackupTest, AFullDiskRefusesTheRowsOfARestoreButNotItsEnd) {
+  BeginWriting();
+  for (const auto& store : cluster_->stores()) {
+    store->disk().files.SetCapacity(store->disk().files.TotalBytes());
+  }
+  RunFor(std::chrono::seconds(3));
+  EXPECT_TRUE(Import("b", "v", fence_).region_error().has_disk_full());
+  Release(left_);
+  for (const auto& store : cluster_->stores()) store->disk().Heal();
 }
 
 TEST_F(BackupTest, AnExportReturnsLocksInsteadOfRows) {
