@@ -14,15 +14,6 @@ engine::RocksKvOptions MetaEngineOptions() {
   return options;
 }
 
-raftlog::MigratingLogOptions LogEngineOptions() {
-  raftlog::MigratingLogOptions options;
-  options.rocks.memtable_bytes = 8 * kMiB;
-  options.rocks.block_cache_bytes = 8 * kMiB;
-  options.segments.segment_bytes = 4 * kMiB;
-  options.may_migrate = [] { return false; };
-  return options;
-}
-
 ReplicaOptions MakeReplicaOptions(const PdConfig& config) {
   ReplicaOptions options;
   options.host.tick_interval = config.raft.tick;

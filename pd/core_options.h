@@ -6,7 +6,6 @@
 
 #include "common/engine/rocks_options.h"
 #include "common/env/clock.h"
-#include "common/raftlog/migrating_log_engine.h"
 #include "common/rpc/server.h"
 #include "pd/member/replica.h"
 #include "pd/pd_config.h"
@@ -22,7 +21,6 @@ inline constexpr size_t kMaxMetadataBytes = 512 * kMiB;
 
 engine::RocksKvOptions MetaEngineOptions();
 // With these options as they are, the log stays in the format that it has.
-raftlog::MigratingLogOptions LogEngineOptions();
 ReplicaOptions MakeReplicaOptions(const PdConfig& config);
 rpc::ServerOptions ServerOptionsOf(const PdConfig& config, const tls::Guard& guard,
                                    const rpc::FurtherLoops& loops);

@@ -30,9 +30,9 @@ std::string NamesOf(const MemberList& members) {
 }
 
 // Two lines identify the directory's owner: "member NAME", and "of NAME,NAME,NAME", the founders,
-// or "joined ID". After the name may stand the release that the data need, " of release 0.2.0 or
-// later". Release 0.1.0 takes that for a part of the name, and refuses the directory with a message
-// that has these words.
+// or "joined ID". After the name may stand the release that the data need, " of release 0.6.0 or
+// later". A program that does not know these words takes them for a part of the name, and refuses
+// the directory with a message that has them.
 std::string IdentityOf(const MemberList& configured, PeerId joins_as) {
   return absl::StrCat("format 1\nmember ", configured.self().name, "\n",
                       joins_as == PeerId() ? absl::StrCat("of ", NamesOf(configured))

@@ -8,6 +8,7 @@
 #define FLOTILLA_PD_DATA_DIR_H_
 
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "absl/status/statusor.h"
@@ -35,9 +36,8 @@ class DataDir {
   // From now on the directory needs this release or a later one: an older one would skip entries of
   // the log. Does nothing when it needs it already.
   absl::Status Require(env::FileSystem& files, Release release);
-  absl::Status Require(env::FileSystem& files, const Feature& feature) {
-    return Require(files, feature.release);
-  }
+  // The oldest release that may be started with it. Nothing: it has not recorded one.
+  std::optional<Release> required() const { return required_; }
 
   // The id under which the member joined a cluster; 0: it was there from the beginning.
   PeerId joined_as() const { return joined_as_; }
@@ -45,6 +45,7 @@ class DataDir {
   // until the cluster is founded; later the cluster's own member list is valid.
   absl::Status CheckFounders(const MemberList& configured) const;
 
+  const std::string& path() const { return path_; }
   std::string log_path() const { return path_ + "/log"; }
   std::string meta_path() const { return path_ + "/meta"; }
 
@@ -61,7 +62,7 @@ class DataDir {
   const std::string path_;
   const std::unique_ptr<env::FileLock> lock_;
   std::string member_;
-  Release required_ = kRelease0_1;
+  std::optional<Release> required_;
   std::string founders_;  // Their names; empty when the member joined later.
   PeerId joined_as_;
 };

@@ -35,6 +35,7 @@
 #include "pd/fetch_page.h"
 #include "pd/founding/enrolment.h"
 #include "pd/founding/founding.h"
+#include "pd/full_stop.h"
 #include "pd/http/http_api.h"
 #include "pd/member/replica.h"
 #include "pd/recovery/recovery_api.h"
@@ -90,7 +91,6 @@ class Pd::Impl {
 
  private:
   absl::Status OpenFounding();
-  absl::Status OpenEngines();
   absl::Status OpenReplica();
   ReplicaDependencies DependenciesOfReplica();
   uint64_t ClusterIdOrZero() const;
@@ -156,13 +156,12 @@ class Pd::Impl {
 
 absl::Status Pd::Impl::Start(std::string config_json) {
   RETURN_IF_ERROR(guard_.status());
-  RETURN_IF_ERROR(disk::CheckDatabases(files_, config_.data_dir, {"log", "meta"}, kLostData));
   // Before the engines: on a full disk they need the reserve.
   storage_.disk = std::make_unique<disk::DiskReserve>(
       &files_, config_.data_dir, config_.storage.reserve_bytes, &clock_, &metrics_);
   scheduler_.Add(storage_.disk.get());
   RETURN_IF_ERROR(OpenFounding());
-  RETURN_IF_ERROR(OpenEngines());
+  RETURN_IF_ERROR(storage_.OpenEngines({&files_, &clock_, &metrics_, &fail_stop_, &scheduler_}));
   if (absl::Status status = files_.CloseDirsToOthers(config_.data_dir); !status.ok()) {
     LOG_WARN("other users of this machine may be able to read the data: {}", status.ToString());
   }
@@ -207,7 +206,7 @@ void Pd::Impl::OpenRecovery() {
   parts.members = &replica_->members();
   parts.leadership = &replica_->leadership();
   parts.store = &replica_->store();
-  parts.log = storage_.log_engine.get();
+  parts.log = storage_.engines.log.get();
   parts.joins = storage_.dir->joined_as() != PeerId();
   parts.carry_out = [this](const pdrecovery::v1::Order& order) { return BeginAnew(order); };
   parts.on_superseded = [this](int64_t recovered_at_ms) {
@@ -283,16 +282,9 @@ absl::Status Pd::Impl::OpenFounding() {
   return storage_.dir->CheckFounders(configured_);
 }
 
-absl::Status Pd::Impl::OpenEngines() {
-  const auto has = [this](const Feature& feature) {
-    return replica_ && replica_->members().FloorOf(configured_.self().id).Has(feature);
-  };
-  return storage_.OpenEngines({&files_, &clock_, &metrics_, &fail_stop_, &scheduler_, has});
-}
-
 absl::Status Pd::Impl::OpenReplica() {
   ASSIGN_OR_RETURN(const meta::v1::ClusterMeta cluster,
-                   MetaReader(storage_.meta_engine.get()).Cluster());
+                   MetaReader(storage_.engines.meta.get()).Cluster());
   const StoreId self(configured_.self().id.value());
   rpc::GrpcTransportOptions transport_options;
   transport_options.store_id = self;
@@ -328,11 +320,12 @@ ReplicaDependencies Pd::Impl::DependenciesOfReplica() {
   dependencies.clock = &clock_;
   dependencies.random = env::Random(seed);
   dependencies.scheduler = &scheduler_;
-  dependencies.log_engine = storage_.log_engine.get();
-  dependencies.kv_engine = storage_.meta_engine.get();
+  dependencies.log_engine = storage_.engines.log.get();
+  dependencies.kv_engine = storage_.engines.meta.get();
   dependencies.transport = transport_.get();
   dependencies.metrics = &metrics_;
   dependencies.fail_stop = &fail_stop_;
+  dependencies.floor = storage_.dir->required().value_or(kOldestClusterVersion);
   dependencies.refuse_older = [this](Release release) {
     return storage_.dir->Require(files_, release);
   };
@@ -446,7 +439,7 @@ void Pd::Impl::Drain(env::Duration limit) {
   }
   server_->Shutdown(std::max<env::Duration>(end - clock_.Now() - limit / 4, {}));
   if (http_.server != nullptr) http_.server->Stop();
-  if (absl::Status status = storage_.meta_engine->Flush(); !status.ok()) {
+  if (absl::Status status = storage_.engines.meta->Flush(); !status.ok()) {
     LOG_WARN("PD member: could not flush the metadata, the next start replays the Raft log: {}",
              status.ToString());
   }
@@ -485,18 +478,20 @@ absl::StatusOr<std::unique_ptr<Pd>> Pd::Start(const PdConfig& given, std::string
   // One of the initial members first asks the others whether the cluster is new.
   if (!config.join.empty() && members.size() == 1) {
     joins_as = PeerId(std::max<uint64_t>(1, env::Random(env::Random::SystemSeed()).Next()));
+    if (!disk::IsMarked(files, config.data_dir)) RETURN_IF_ERROR(CheckClusterToJoin(config));
   }
-  ASSIGN_OR_RETURN(
-      std::unique_ptr<DataDir> dir,
-      DataDir::Open(files, config.data_dir, MemberList(members, config.name), joins_as));
+  const MemberList by_options(members, config.name);
+  ASSIGN_OR_RETURN(std::unique_ptr<DataDir> dir,
+                   DataDir::Open(files, config.data_dir, by_options, joins_as));
   ASSIGN_OR_RETURN(auto keys,
                    encryption::KeyStore::Open(config.encryption, &files, config.data_dir));
   if (HasOrder(files, config.data_dir)) {
-    const MemberList by_options(members, config.name);
     RETURN_IF_ERROR(CarryOutOrder(files, *keys, config.data_dir, by_options.self()));
     dir.reset();
     ASSIGN_OR_RETURN(dir, DataDir::Open(files, config.data_dir, by_options));
   }
+  RETURN_IF_ERROR(disk::CheckDatabases(files, config.data_dir, {"log", "meta"}, kLostData));
+  RETURN_IF_ERROR(RequireFloor(files, *keys, *dir, config, by_options));
   const MemberList configured = ListOf(std::move(members), config.name, dir->joined_as());
   auto impl = std::make_unique<Impl>(config, configured, std::move(dir), std::move(keys),
                                      std::move(on_refused));

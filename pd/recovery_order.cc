@@ -1,23 +1,19 @@
 #include "pd/recovery_order.h"
 
 #include <algorithm>
-#include <memory>
 #include <string_view>
 
 #include "absl/strings/str_cat.h"
 #include "common/base/checksum.h"
 #include "common/base/log.h"
 #include "common/base/status_macros.h"
-#include "common/engine/rocks_kv_engine.h"
-#include "common/env/clock.h"
 #include "common/env/random.h"
-#include "common/raftlog/migrating_log_engine.h"
-#include "pd/core_options.h"
 #include "pd/data_dir.h"
 #include "pd/founding/founding_record.h"
 #include "pd/member/last_state.h"
 #include "pd/meta/member_commands.h"
 #include "pd/recovery/recovered_state.h"
+#include "pd/storage.h"
 
 namespace flotilla::pd {
 namespace {
@@ -44,20 +40,10 @@ absl::StatusOr<Message> Read(const env::FileSystem& files, const std::string& pa
   return absl::DataLossError(absl::StrCat(path, " does not match its checksum"));
 }
 
-absl::StatusOr<std::unique_ptr<engine::RocksKvEngine>> OpenMetadata(
-    const encryption::KeyStore& keys, const std::string& dir) {
-  engine::RocksKvOptions options = MetaEngineOptions();
-  options.keys = keys.keyring();
-  return engine::RocksKvEngine::Open(dir + "/meta", options);
-}
-
-absl::StatusOr<std::unique_ptr<raftlog::MigratingLogEngine>> OpenLog(
-    env::FileSystem& files, const encryption::KeyStore& keys, const env::Clock& clock,
-    const std::string& dir) {
-  raftlog::MigratingLogOptions options = LogEngineOptions();
-  options.segments.keys = keys.keyring();
-  options.segments.salt = env::Random(env::Random::SystemSeed()).Next();
-  return raftlog::MigratingLogEngine::Open(&files, &clock, dir + "/log", options);
+absl::Status RemoveDatabases(env::FileSystem& files, const std::string& dir) {
+  for (const char* name : {"/COMPLETE", "/log", "/meta"})
+    RETURN_IF_ERROR(files.RemoveAll(dir + name));
+  return absl::OkStatus();
 }
 
 // The new state, from all that the disk has of the old one.
@@ -66,10 +52,8 @@ absl::StatusOr<meta::v1::Snapshot> MakeState(env::FileSystem& files,
                                              const std::string& dir, const Order& order,
                                              const membership::v1::Member& self) {
   if (!order.uses_disk()) return MakeRecoveredState(order, {}, {}, self);
-  const env::SystemClock clock;
-  ASSIGN_OR_RETURN(const auto log, OpenLog(files, keys, clock, dir));
-  ASSIGN_OR_RETURN(const auto metadata, OpenMetadata(keys, dir));
-  return RecoverFromDisk(order, *metadata, *log, self);
+  ASSIGN_OR_RETURN(const Engines engines, OpenEnginesIn(files, keys, dir));
+  return RecoverFromDisk(order, *engines.meta, *engines.log, self);
 }
 
 absl::Status Begin(env::FileSystem& files, encryption::KeyStore& keys, const std::string& dir,
@@ -80,13 +64,10 @@ absl::Status Begin(env::FileSystem& files, encryption::KeyStore& keys, const std
     RETURN_IF_ERROR(Write(keys.files(), StateIn(dir), made));
   }
   // From here on the old databases are not needed.
-  RETURN_IF_ERROR(files.RemoveAll(dir + "/log"));
-  RETURN_IF_ERROR(files.RemoveAll(dir + "/meta"));
+  RETURN_IF_ERROR(RemoveDatabases(files, dir));
   ASSIGN_OR_RETURN(const auto state, Read<meta::v1::Snapshot>(keys.files(), StateIn(dir)));
-  const env::SystemClock clock;
-  ASSIGN_OR_RETURN(const auto log, OpenLog(files, keys, clock, dir));
-  ASSIGN_OR_RETURN(const auto metadata, OpenMetadata(keys, dir));
-  return WriteFirstState(*metadata, state, {self.id});
+  ASSIGN_OR_RETURN(const Engines engines, OpenEnginesIn(files, keys, dir));
+  return WriteFirstState(*engines.meta, state, {self.id});
 }
 
 }  // namespace
@@ -114,9 +95,7 @@ absl::Status CarryOutOrder(env::FileSystem& files, encryption::KeyStore& keys,
   const Member renewed{self.name, self.address, PeerId(order.member_id())};
   if (order.rejoin()) {
     LOG_WARN("PD member {}: drops its data, and joins PD as a new member", self.name);
-    RETURN_IF_ERROR(files.RemoveAll(dir + "/COMPLETE"));
-    RETURN_IF_ERROR(files.RemoveAll(dir + "/log"));
-    RETURN_IF_ERROR(files.RemoveAll(dir + "/meta"));
+    RETURN_IF_ERROR(RemoveDatabases(files, dir));
   } else {
     LOG_WARN("PD member {}: recovers PD of cluster {} from {}, as its only member", self.name,
              order.cluster_id(), order.has_copy() ? "a store's copy" : "the remaining data");

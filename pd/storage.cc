@@ -1,40 +1,47 @@
 #include "pd/storage.h"
 
 #include "common/base/status_macros.h"
+#include "common/disk/database_mark.h"
 #include "common/env/random.h"
+#include "common/upgrade/upgrade.h"
 #include "pd/core_options.h"
 
 namespace flotilla::pd {
 
-absl::Status Storage::OpenEngines(const Parts& parts) {
-  const auto having = [&parts](const Feature& feature) {
-    return [has = parts.has, feature] { return has(feature); };
-  };
-  RETURN_IF_ERROR(keys->MaybeBeginInNewDirectory(parts.clock->WallMillis()));
-  if (keys->encrypts()) RETURN_IF_ERROR(dir->Require(*parts.files, features::kEncryption));
-  raftlog::MigratingLogOptions log = LogEngineOptions();
-  log.rocks.metrics = parts.metrics;
-  log.rocks.fail_stop = log.segments.fail_stop = parts.fail_stop;
-  log.segments.salt = env::Random(env::Random::SystemSeed()).Next();
-  log.segments.keys = keys->keyring();
-  log.may_migrate = having(features::kPdLogSegments);
-  ASSIGN_OR_RETURN(log_engine, raftlog::MigratingLogEngine::Open(parts.files, parts.clock,
-                                                                 dir->log_path(), log));
-  parts.scheduler->Add(log_engine.get());
+absl::StatusOr<Engines> OpenEnginesIn(env::FileSystem& files, const encryption::KeyStore& keys,
+                                      const std::string& dir, metrics::Registry* metrics,
+                                      env::FailStop* fail_stop) {
+  raftlog::SegmentLogOptions log;
+  log.segment_bytes = 4 * kMiB;
+  log.salt = env::Random(env::Random::SystemSeed()).Next();
+  log.keys = keys.keyring();
+  RETURN_IF_ERROR(upgrade::Migrate(files, dir, log));
+  log.create = !disk::IsMarked(files, dir);
   engine::RocksKvOptions meta = MetaEngineOptions();
-  meta.metrics = parts.metrics;
-  meta.fail_stop = parts.fail_stop;
-  meta.keys = keys->keyring();
-  ASSIGN_OR_RETURN(meta_engine, engine::RocksKvEngine::Open(dir->meta_path(), meta));
-  scrubber = std::make_unique<engine::Scrubber>(engine::Scrubber::Parts{
-      meta_engine.get(), parts.files, parts.clock, parts.metrics, parts.fail_stop, kScrubInterval});
+  meta.keys = keys.keyring();
+  log.metrics = meta.metrics = metrics;
+  log.fail_stop = meta.fail_stop = fail_stop;
+  Engines engines;
+  ASSIGN_OR_RETURN(engines.log,
+                   raftlog::SegmentLogEngine::Open(&files, dir + "/log/segments", log));
+  ASSIGN_OR_RETURN(engines.meta, engine::RocksKvEngine::Open(dir + "/meta", meta));
+  return engines;
+}
+
+absl::Status Storage::OpenEngines(const Parts& parts) {
+  RETURN_IF_ERROR(keys->MaybeBegin(parts.clock->WallMillis()));
+  ASSIGN_OR_RETURN(engines,
+                   OpenEnginesIn(*parts.files, *keys, dir->path(), parts.metrics, parts.fail_stop));
+  scrubber = std::make_unique<engine::Scrubber>(
+      engine::Scrubber::Parts{engines.meta.get(), parts.files, parts.clock, parts.metrics,
+                              parts.fail_stop, kScrubInterval});
   parts.scheduler->Add(scrubber.get());
-  parts.scheduler->Add(&options_updater.emplace(meta_engine.get(), parts.clock, parts.fail_stop,
-                                                having(features::kTableFormat6)));
+  parts.scheduler->Add(&options_updater.emplace(engines.meta.get(), parts.clock));
   keeper = std::make_unique<encryption::Keeper>(
       keys.get(),
-      encryption::Retirer::Parts{meta_engine.get(), log_engine.get(), parts.clock, parts.fail_stop},
-      having(features::kEncryption), parts.metrics);
+      encryption::Retirer::Parts{engines.meta.get(), engines.log.get(), parts.clock,
+                                 parts.fail_stop},
+      parts.metrics);
   keeper->AddStages(*parts.scheduler);
   return absl::OkStatus();
 }

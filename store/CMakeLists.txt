@@ -13,7 +13,7 @@ foreach(folder . format request scheduler kv range region operation peer split c
 endforeach()
 flotilla_library(store_core SOURCES ${store_sources} DEPS flotilla::base flotilla::env flotilla::metrics
   flotilla::raft flotilla::net flotilla::engine flotilla::disk flotilla::errors flotilla::tls flotilla::multiraft flotilla::proto
-  flotilla::raftlog flotilla::config flotilla::tcp flotilla::http flotilla::transport flotilla::pdclient flotilla::store_snapshot
+  flotilla::raftlog flotilla::upgrade flotilla::config flotilla::tcp flotilla::http flotilla::transport flotilla::pdclient flotilla::store_snapshot
   flotilla::store_snapshot_grpc flotilla::store_txn flotilla::sqlite flotilla::backup_format ${FLOTILLA_FARMHASH}
   flotilla::tidb_plan flotilla::jwt flotilla::encryption flotilla::diagnostics nlohmann_json::nlohmann_json)
 # These include other headers than the rest, so they are compiled in batches of their own.

@@ -2,10 +2,7 @@
 #ifndef FLOTILLA_STORE_CORE_OPTIONS_H_
 #define FLOTILLA_STORE_CORE_OPTIONS_H_
 
-#include <string>
-
 #include "common/engine/rocks_options.h"
-#include "common/raftlog/migrating_log_engine.h"
 #include "common/rpc/server.h"
 #include "store/config/store_config.h"
 #include "store/store_core.h"
@@ -22,10 +19,7 @@ void BindLiveOptions(LiveOptions& live, StoreCoreOptions& options);
 rpc::ServerOptions ServerOptionsOf(const StoreConfig& config, const tls::Guard& guard,
                                    const auth::Directory* users, rpc::InFlight* in_flight,
                                    const rpc::FurtherLoops& loops);
-// Says so if other options start flushes long before storage.memtable is full; else empty.
-std::string DescribeUnusedMemtable(const StoreConfig& config);
 engine::RocksKvOptions DataOptionsOf(const StoreConfig& config);
-raftlog::MigratingLogOptions LogOptionsOf(const StoreConfig& config);
 
 }  // namespace flotilla::store
 

@@ -19,6 +19,9 @@
 #include "common/disk/database_mark.h"
 #include "common/engine/rocks_options.h"
 #include "common/tcp/listen_socket.h"
+#include "common/upgrade/running_servers.h"
+#include "common/upgrade/upgrade.h"
+#include "store/config/log_budget.h"
 #include "store/config/memory_budget.h"
 #include "store/core_options.h"
 #include "store/directory/bootstrap.h"
@@ -77,11 +80,12 @@ class Store::Impl {
     return CheckKeyFormat(base_.files, config_.data_dir, base_.pd, base_.loop, base_.pool,
                           codec_.version());
   }
+  absl::Status CheckBeforeOpening();
   absl::Status OpenDatabases();
   void KeepCopyOfPd(const StoreIdentity& identity);
   absl::Status OpenEngines();
-  absl::Status OpenCore();
-  absl::Status AddKeeper();
+  absl::Status OpenCore(Release cluster_version);
+  void AddKeeper();
   void AddDebugService();
   absl::Status Serve();
   absl::Status ServeStatus();
@@ -118,13 +122,14 @@ absl::Status Store::Impl::Start() {
   storage_.writer_thread->Start();
   base_.loop.Start();
   base_.further_loops.Start();
-  // A store that has data opens them before it needs PD, which may have lost its own.
   ASSIGN_OR_RETURN(const auto known, ReadIdentity(base_.files, config_.data_dir));
   if (known.has_value()) {
+    RETURN_IF_ERROR(CheckBeforeOpening());
     RETURN_IF_ERROR(OpenDatabases());
     KeepCopyOfPd(*known);
   } else {
     RETURN_IF_ERROR(CheckFormat());
+    RETURN_IF_ERROR(AwaitClusterVersion(base_.pd).status());
   }
   const auto identity = EnsureIdentity(base_.files, config_.data_dir, base_.pd,
                                        ApiVersionOf(config_), StoreId(config_.store_id));
@@ -138,6 +143,7 @@ absl::Status Store::Impl::Start() {
     RETURN_IF_ERROR(OpenDatabases());
     KeepCopyOfPd(storage_.identity);
   }
+  ASSIGN_OR_RETURN(const Release cluster_version, AwaitClusterVersion(base_.pd));
   const metapb::Store self = DescribeSelf(config_, storage_.identity.store_id, base_.clock);
   RETURN_IF_ERROR(EnsureClusterBootstrapped(*storage_.engine, base_.pd, self));
   RETURN_IF_ERROR(CheckFormat());
@@ -151,8 +157,17 @@ absl::Status Store::Impl::Start() {
     rights_->AddTo(early_pollers_);
   }
   early_pollers_.Start();
-  RETURN_IF_ERROR(OpenCore());
+  RETURN_IF_ERROR(OpenCore(cluster_version));
   return Serve();
+}
+
+// A store opens its data before it needs PD, which may have lost its own. So it waits for PD only
+// if the old release could not open them afterwards.
+absl::Status Store::Impl::CheckBeforeOpening() {
+  if (upgrade::HasOldTables(config_.data_dir + "/data"))
+    return AwaitClusterVersion(base_.pd).status();
+  const absl::Status status = upgrade::AskClusterVersion(base_.pd).status();
+  return absl::IsFailedPrecondition(status) ? status : absl::OkStatus();
 }
 
 absl::Status Store::Impl::OpenDatabases() {
@@ -197,7 +212,11 @@ absl::Status Store::Impl::OpenEngines() {
                                       [this] { return engine::RoomForLevel0(*storage_.engine); });
   storage_.disk = std::make_unique<disk::DiskReserve>(
       &base_.files, config_.data_dir, config_.storage.reserve_bytes, &base_.clock, &base_.metrics);
-  RETURN_IF_ERROR(storage_.keys->MaybeBeginInNewDirectory(base_.clock.WallMillis()));
+  RETURN_IF_ERROR(storage_.keys->MaybeBegin(base_.clock.WallMillis()));
+  raftlog::SegmentLogOptions log = LogOptionsOf(config_);
+  log.keys = storage_.keys->keyring();
+  log.salt = base_.random.Fork("salt").Next();
+  RETURN_IF_ERROR(upgrade::Migrate(base_.files, config_.data_dir, log));
   engine::RocksKvOptions data = DataOptionsOf(config_);
   data.keys = storage_.keys->keyring();
   data.metrics = &base_.metrics;
@@ -211,22 +230,15 @@ absl::Status Store::Impl::OpenEngines() {
   storage_.scrub.emplace(&live_,
                          engine::Scrubber::Parts{storage_.engine.get(), &base_.files, &base_.clock,
                                                  &base_.metrics, &base_.fail_stop});
-  raftlog::MigratingLogOptions log = LogOptionsOf(config_);
-  log.segments.keys = storage_.keys->keyring();
-  log.rocks.metrics = &base_.metrics;
-  log.rocks.fail_stop = log.segments.fail_stop = &base_.fail_stop;
-  log.segments.salt = base_.random.Fork("salt").Next();
-  log.may_migrate = [this] {
-    const Release version = core_ ? core_->cluster_version().Get() : AskClusterVersion(base_.pd);
-    return version.Has(features::kStoreLogSegments);
-  };
-  ASSIGN_OR_RETURN(storage_.log_engine,
-                   raftlog::MigratingLogEngine::Open(&base_.files, &base_.clock,
-                                                     config_.data_dir + "/log", log));
+  log.create = !disk::IsMarked(base_.files, config_.data_dir);
+  log.metrics = &base_.metrics;
+  log.fail_stop = &base_.fail_stop;
+  ASSIGN_OR_RETURN(storage_.log_engine, raftlog::SegmentLogEngine::Open(
+                                            &base_.files, config_.data_dir + "/log/segments", log));
   return absl::OkStatus();
 }
 
-absl::Status Store::Impl::OpenCore() {
+absl::Status Store::Impl::OpenCore(Release cluster_version) {
   exchange_ =
       std::make_unique<Exchange>(base_, storage_.identity, config_,
                                  [this](StoreId store_id) { core_->ReportUnreachable(store_id); });
@@ -259,6 +271,7 @@ absl::Status Store::Impl::OpenCore() {
   BindLiveOptions(live_, options);
   WatchLogOptions(live_);
   options.snapshot.sender.are_clients_well = storage_.AreClientsWell();
+  options.cluster_version = cluster_version;
   options.generation = storage_.generation;
   options.snapshot.check_pace = storage_.check_pace.get();
   ASSIGN_OR_RETURN(
@@ -271,23 +284,16 @@ absl::Status Store::Impl::OpenCore() {
   exchange_->scheduler.Add(storage_.reclaimer.get());
   storage_.scrub->AddTo(exchange_->scheduler);
   exchange_->scheduler.Add(&storage_.options_updater.emplace(
-      storage_.engine.get(), &base_.clock, &base_.fail_stop,
-      [this] { return core_->cluster_version().Has(features::kTableFormat6); },
+      storage_.engine.get(), &base_.clock,
       kCachesBeforePartitions * config_.storage.block_cache_bytes));
-  exchange_->scheduler.Add(storage_.log_engine.get());
   storage_.client_latency->Watch(core_->LatenciesOfClients());
   exchange_->scheduler.Add(storage_.client_latency.get());
-  RETURN_IF_ERROR(AddKeeper());
+  AddKeeper();
   serving_ = std::make_unique<Serving>(config_, base_, core_.get());
   return FetchQuotas(core_->usage(), base_.pd);
 }
 
-absl::Status Store::Impl::AddKeeper() {
-  // The keeper would learn the version only after the store has reported that it is ready.
-  if (storage_.keys->wants_encryption() && !storage_.keys->encrypts() &&
-      AskClusterVersion(base_.pd).Has(features::kEncryption)) {
-    RETURN_IF_ERROR(storage_.keys->Rotate(base_.clock.WallMillis()));
-  }
+void Store::Impl::AddKeeper() {
   encryption::Retirer::Parts parts{storage_.engine.get(), storage_.log_engine.get(), &base_.clock,
                                    &base_.fail_stop};
   parts.room = [disk = storage_.disk.get()] { return disk->room_to_leave(); };
@@ -295,14 +301,12 @@ absl::Status Store::Impl::AddKeeper() {
     if (path.starts_with("PD_COPY")) pd_copy_->Rewrite();
     return core_->snapshots().Rewrite(config_.data_dir + "/" + path);
   };
-  storage_.keeper = std::make_unique<encryption::Keeper>(
-      storage_.keys.get(), parts,
-      [this] { return core_->cluster_version().Has(features::kEncryption); }, &base_.metrics);
+  storage_.keeper =
+      std::make_unique<encryption::Keeper>(storage_.keys.get(), parts, &base_.metrics);
   storage_.keeper->AuditTo(
       "store " + std::to_string(storage_.identity.store_id.value()),
       [this](audit::v1::Entry entry) { core_->tenants().audit().Add(std::move(entry)); });
   storage_.keeper->AddStages(exchange_->scheduler);
-  return absl::OkStatus();
 }
 
 void Store::Impl::AddDebugService() {

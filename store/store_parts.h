@@ -12,8 +12,8 @@
 #include "common/disk/disk_reserve.h"
 #include "common/encryption/keeper.h"
 #include "common/engine/compaction_reserve.h"
+#include "common/engine/options_updater.h"
 #include "common/engine/rocks_kv_engine.h"
-#include "common/engine/rocks_table_format.h"
 #include "common/engine/space_reclaimer.h"
 #include "common/env/clock.h"
 #include "common/env/fail_stop.h"
@@ -23,7 +23,7 @@
 #include "common/http/server.h"
 #include "common/jwt/jwt.h"
 #include "common/pdclient/grpc_pd_client.h"
-#include "common/raftlog/migrating_log_engine.h"
+#include "common/raftlog/segment_log_engine.h"
 #include "common/rpc/channel.h"
 #include "common/rpc/grpc_event_loop.h"
 #include "common/rpc/server.h"
@@ -112,7 +112,7 @@ struct Storage {
   std::unique_ptr<engine::SpaceReclaimer> reclaimer;
   std::optional<PacedScrub> scrub;
   std::optional<engine::OptionsUpdater> options_updater;
-  std::unique_ptr<raftlog::MigratingLogEngine> log_engine;
+  std::unique_ptr<raftlog::SegmentLogEngine> log_engine;
   std::unique_ptr<encryption::Keeper> keeper;
 };
 
@@ -150,7 +150,7 @@ struct Serving {
                                  .pool = &base.pool,
                                  .metrics = &base.metrics,
                                  .is_enabled = config.server.forwarding},
-                                config.advertised.address, &base.pd, &core->cluster_version())),
+                                config.advertised.address, &base.pd)),
         server(ServerOptionsOf(config, base.guard, base.users.get(), &core->in_flight(),
                                base.further_loops),
                &base.loop, &base.metrics),

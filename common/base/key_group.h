@@ -33,7 +33,7 @@ template <typename Config>
 std::string GroupSeparatorIn(const Config& config) {
   const auto separator = config.find(kGroupSeparatorEntry);
   const auto partitioning = config.find("partitioning");
-  // PD of release 0.1.0 accepted any entry.
+  // A stored keyspace may have any entry here.
   if (separator == config.end() || !IsGroupSeparator(separator->second) ||
       (partitioning != config.end() && partitioning->second == "hash")) {
     return "";

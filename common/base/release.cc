@@ -8,7 +8,6 @@
 namespace flotilla {
 
 std::optional<Release> Release::Parse(std::string_view text) {
-  if (text.empty()) return kRelease0_1;
   std::array<uint16_t, 3> parts{};
   const char* at = text.data();
   const char* const end = at + text.size();
@@ -26,15 +25,21 @@ std::string Release::ToString() const {
   return absl::StrCat(number_ >> 32, ".", (number_ >> 16) & 0xffff, ".", number_ & 0xffff);
 }
 
-absl::Status Release::Check(const Feature& feature) const {
-  return Has(feature) ? absl::OkStatus() : feature.Refusal();
+bool IsSupported(std::string_view version) {
+  return Release::Parse(version) >= kOldestClusterVersion;
 }
 
-absl::Status Feature::Refusal() const {
-  return absl::FailedPreconditionError(
-      absl::StrCat("cluster version ", release.ToString(), " is required for ", description,
-                   ": upgrade all PD members and stores first (`flotilla status` shows what holds "
-                   "the version back)"));
+absl::Status CheckFloor(std::string_view what, std::string_view version) {
+  if (IsSupported(version)) return absl::OkStatus();
+  return absl::FailedPreconditionError(absl::StrCat(
+      std::string(what), " ", version.empty() ? "(not reported)" : std::string(version),
+      ", but this program needs ", kOldestClusterVersion.ToString(),
+      " or later: ", FullStopRemedy()));
+}
+
+std::string FullStopRemedy() {
+  return absl::StrCat("stop all servers, and then start them with release ",
+                      kNewestClusterVersion.ToString(), ", which migrates the data once");
 }
 
 }  // namespace flotilla

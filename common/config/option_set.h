@@ -183,7 +183,7 @@ void OptionSet::Add(T* value, Doc doc, std::type_identity_t<Range<T>> range) {
 }
 
 // The version of this build of Flotilla, as `--version` prints it. Not the version of the public
-// protocol, by which clients choose features. Such as "0.1.0".
+// protocol, by which clients choose features. Such as "0.6.0".
 std::string_view ProductVersion();
 
 }  // namespace flotilla::config

@@ -12,6 +12,7 @@
 #include "common/base/json_writer.h"
 #include "common/base/recent_log.h"
 #include "common/base/utf8.h"
+#include "common/config/option_set.h"
 #include "common/diagnostics/stacks.h"
 #include "common/env/process.h"
 #include "common/metrics/process.h"
@@ -68,6 +69,14 @@ void DebugService::Bind(rpc::MethodBinder& binder) {
                .callers = auth::kAdmins,
                .logs_slow_calls = false},
               &DebugService::GetPage, this);
+  binder.Bind({"flotilla.debug.v1.Debug/GetRelease", auth::kAllRoles}, &DebugService::GetRelease,
+              this);
+}
+
+void DebugService::GetRelease(const debug::v1::GetReleaseRequest& /*request*/,
+                              debug::v1::GetReleaseResponse* response, rpc::Done done) {
+  response->set_release(std::string(config::ProductVersion()));
+  std::move(done)(absl::OkStatus());
 }
 
 void DebugService::AddRoutes(http::Server& server) {

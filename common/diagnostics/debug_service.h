@@ -46,6 +46,8 @@ class DebugService {
   void GetVitals(const debug::v1::GetVitalsRequest& request, debug::v1::Vitals* vitals,
                  rpc::Done done);
   void GetPage(const debug::v1::GetPageRequest& request, debug::v1::Page* page, rpc::Done done);
+  void GetRelease(const debug::v1::GetReleaseRequest& request,
+                  debug::v1::GetReleaseResponse* response, rpc::Done done);
 
  private:
   void AddSlowRequests(debug::v1::Vitals& vitals) const;

@@ -9,13 +9,17 @@ constexpr char kMark[] = "/COMPLETE";
 
 }  // namespace
 
+bool IsMarked(const env::FileSystem& files, const std::string& dir) {
+  return files.Exists(dir + kMark);
+}
+
 absl::Status CheckDatabases(const env::FileSystem& files, const std::string& dir,
                             const std::vector<std::string>& databases, const std::string& way_out) {
-  if (!files.Exists(dir + kMark)) return absl::OkStatus();
+  if (!IsMarked(files, dir)) return absl::OkStatus();
   for (const std::string& name : databases) {
     const std::string path = absl::StrCat(dir, "/", name);
-    // RocksDB's first file, and the one that names all others.
-    if (files.Exists(path + "/CURRENT")) continue;
+    // RocksDB's file that names all others, or the folder of a Raft log.
+    if (files.Exists(path + "/CURRENT") || files.Exists(path + "/segments")) continue;
     return absl::FailedPreconditionError(absl::StrCat(
         "data directory ", dir, " has lost its database ", path,
         ". Without it this process could contradict its earlier votes and acknowledgements. ",
@@ -25,7 +29,7 @@ absl::Status CheckDatabases(const env::FileSystem& files, const std::string& dir
 }
 
 absl::Status MarkDatabases(env::FileSystem& files, const std::string& dir) {
-  if (files.Exists(dir + kMark)) return absl::OkStatus();
+  if (IsMarked(files, dir)) return absl::OkStatus();
   return env::WriteFileAtomically(files, dir + kMark,
                                   "the databases of this directory were made\n");
 }

@@ -12,7 +12,10 @@
 
 namespace flotilla::disk {
 
-// Before the databases, RocksDB's, are opened, which would make those that are missing.
+// False: no database of the directory was used yet, so those that are missing may be created.
+bool IsMarked(const env::FileSystem& files, const std::string& dir);
+
+// Before the databases are opened, which would make those that are missing.
 // FailedPrecondition, with the path and `way_out`, when the directory is marked and one is not
 // there.
 absl::Status CheckDatabases(const env::FileSystem& files, const std::string& dir,

@@ -5,7 +5,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/base/log.h"
-#include "common/base/release.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::encryption {
@@ -22,12 +21,10 @@ absl::Status KeeperStops() { return absl::UnavailableError("the server is stoppi
 
 }  // namespace
 
-Keeper::Keeper(KeyStore* keys, const Retirer::Parts& parts, std::function<bool()> is_allowed,
-               metrics::Registry* metrics)
+Keeper::Keeper(KeyStore* keys, const Retirer::Parts& parts, metrics::Registry* metrics)
     : keys_(keys),
       log_(parts.log),
       clock_(parts.clock),
-      is_allowed_(std::move(is_allowed)),
       retirer_(parts, keys->options().retire_bytes_per_second),
       next_tick_(clock_->Now()),
       metrics_(metrics, [this](metrics::Samples& samples) { AddMetrics(samples); }) {
@@ -92,7 +89,7 @@ void Keeper::Enqueue(Call call) {
 }
 
 v1::Status::State Keeper::State() const {
-  if (keys_->wants_encryption()) return keys_->encrypts() ? v1::Status::ON : v1::Status::WAITING;
+  if (keys_->wants_encryption()) return v1::Status::ON;
   const bool has_keys = keys_->keyring() != nullptr && !keys_->keyring()->All().empty();
   return has_keys ? v1::Status::TURNING_OFF : v1::Status::OFF;
 }
@@ -102,9 +99,8 @@ absl::Status Keeper::CarryOut(v1::ChangeRequest::Action action) {
   if (action != Request::ROTATE && action != Request::RELOAD && action != Request::RETIRE) {
     return absl::InvalidArgumentError("the request has no action that this server knows");
   }
-  const v1::Status::State state = State();
-  if (action == Request::RETIRE && state != v1::Status::WAITING) {
-    if (state != v1::Status::OFF) is_retiring_ = true;
+  if (action == Request::RETIRE) {
+    if (State() != v1::Status::OFF) is_retiring_ = true;
     return absl::OkStatus();
   }
   if (!keys_->wants_encryption()) {
@@ -112,7 +108,6 @@ absl::Status Keeper::CarryOut(v1::ChangeRequest::Action action) {
         "it does not encrypt: start it with --encryption.key-file");
   }
   if (action == Request::RELOAD) return Reload();
-  if (state == v1::Status::WAITING) return features::kEncryption.Refusal();
   return keys_->Rotate(clock_->WallMillis());
 }
 
@@ -162,10 +157,7 @@ void Keeper::Tick() {
   const crypt::DataKeyPtr current = keys_->keyring()->Current();
   const int64_t now_ms = clock_->WallMillis();
   // A key from the future was made by a clock that was wrong.
-  const bool is_due = current == nullptr ? is_allowed_()
-                                         : std::abs(now_ms - current->created_ms) >=
-                                               keys_->options().data_key_age.count();
-  if (!is_due) return;
+  if (std::abs(now_ms - current->created_ms) < keys_->options().data_key_age.count()) return;
   Note("make a data key", keys_->Rotate(now_ms));
   measurement_due_ = {};
 }

@@ -1,13 +1,11 @@
-// Keeps a server's keys while it runs: turns encryption on once the cluster version allows it,
-// rotates keys, measures the bytes of each, drops those that no file has, watches the source of the
-// master key, and serves proto/flotilla/encryption.proto.
+// Keeps a server's keys while it runs: rotates keys, measures the bytes of each, drops those that
+// no file has, watches the source of the master key, and serves proto/flotilla/encryption.proto.
 //
 // Thread: its own, because it waits for the disk and the key service. The handlers and Stop are
 // thread-safe.
 #ifndef FLOTILLA_COMMON_ENCRYPTION_KEEPER_H_
 #define FLOTILLA_COMMON_ENCRYPTION_KEEPER_H_
 
-#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -29,9 +27,8 @@ class Keeper final : public env::Stage {
  public:
   static constexpr env::Duration kTick = std::chrono::seconds(1);
 
-  // `keys` and `metrics` must outlive it. `is_allowed`: the cluster version has the feature.
-  Keeper(KeyStore* keys, const Retirer::Parts& parts, std::function<bool()> is_allowed,
-         metrics::Registry* metrics);
+  // `keys` and `metrics` must outlive it. REQUIRES: KeyStore::MaybeBegin was called.
+  Keeper(KeyStore* keys, const Retirer::Parts& parts, metrics::Registry* metrics);
 
   // A server without a master key gets no stages.
   void AddStages(env::Scheduler& scheduler);
@@ -78,7 +75,6 @@ class Keeper final : public env::Stage {
   KeyStore* const keys_;
   raftlog::LogEngine* const log_;
   const env::Clock* const clock_;
-  const std::function<bool()> is_allowed_;
   Retirer retirer_;
   std::optional<KeyAudit> audit_;
   env::Waker* waker_ = nullptr;

@@ -235,11 +235,8 @@ absl::Status KeyStore::CheckSources() {
       master_.name, wants_encryption() ? "reload" : "retire"));
 }
 
-absl::Status KeyStore::MaybeBeginInNewDirectory(int64_t now_ms) {
-  const auto exists = [this](const std::string& name) { return files_->Exists(dir_ + "/" + name); };
-  if (!wants_encryption() || encrypts() || std::ranges::any_of(kDatabaseDirs, exists))
-    return absl::OkStatus();
-  return Rotate(now_ms);
+absl::Status KeyStore::MaybeBegin(int64_t now_ms) {
+  return wants_encryption() && !encrypts() ? Rotate(now_ms) : absl::OkStatus();
 }
 
 absl::Status KeyStore::Rotate(int64_t now_ms) {

@@ -57,9 +57,8 @@ class KeyStore {
   bool needs_vault() const { return needs_master() && !master_.wrapped.empty(); }
   const std::string& master_name() const { return master_.name; }
 
-  // A directory without a database is encrypted from its first byte, whatever the cluster's
-  // version is: it has no data that an older release would have to read.
-  absl::Status MaybeBeginInNewDirectory(int64_t now_ms);
+  // Makes the first data key if encryption is wanted. Call it before the engines open.
+  absl::Status MaybeBegin(int64_t now_ms);
   // Makes a new data key current, which turns encryption on. REQUIRES: wants_encryption().
   absl::Status Rotate(int64_t now_ms);
   // Asks the source again, and rewrites KEYS if the master key is another one.

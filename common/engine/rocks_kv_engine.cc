@@ -22,7 +22,6 @@
 #include "common/engine/rocks_sizes.h"
 #include "common/engine/rocks_sorted_batch.h"
 #include "common/engine/rocks_status.h"
-#include "common/engine/rocks_table_format.h"
 #include "common/engine/rocks_verify.h"
 
 namespace flotilla::engine {
@@ -31,6 +30,9 @@ namespace {
 using Properties = rocksdb::DB::Properties;
 
 constexpr const char* kFamilyNames[kColumnFamilyCount] = {"default", "lock", "write", "meta"};
+// This empty column family is part of the format. It keeps out programs that would take format 6
+// for damage: RocksDB opens no database without all its families, and names the missing ones.
+constexpr char kFormatNotice[] = "(the tables have format 6; start release 0.4.0 or later)";
 
 // Greater than every key.
 const std::string& EndOfKeys() {
@@ -74,7 +76,7 @@ rocksdb::WriteOptions UnloggedWrite() {
 class RocksKvEngine::Listener final : public RocksListener {
  public:
   Listener(std::shared_ptr<RocksGarbage> garbage, const RocksKvOptions& options)
-      : RocksListener("data", options.metrics, options.fail_stop), garbage_(std::move(garbage)) {}
+      : RocksListener(options.metrics, options.fail_stop), garbage_(std::move(garbage)) {}
 
   void OnFlushCompleted(rocksdb::DB*, const rocksdb::FlushJobInfo&) override {
     garbage_->Refresh();
@@ -242,6 +244,7 @@ absl::StatusOr<std::unique_ptr<RocksKvEngine>> RocksKvEngine::Open(const std::st
   std::vector<rocksdb::ColumnFamilyDescriptor> families;
   for (const char* name : kFamilyNames) families.emplace_back(name, family_options);
   AdaptToMeta(options, families[static_cast<size_t>(ColumnFamily::kMeta)].options);
+  families.emplace_back(kFormatNotice, rocksdb::ColumnFamilyOptions());
 
   auto engine =
       std::unique_ptr<RocksKvEngine>(new RocksKvEngine(garbage, std::move(listener), options));
@@ -261,12 +264,13 @@ absl::StatusOr<std::unique_ptr<RocksKvEngine>> RocksKvEngine::Open(const std::st
   rocksdb::DB* db = nullptr;
   std::vector<rocksdb::ColumnFamilyHandle*> handles;
   RETURN_IF_ERROR(FromRocks("open the data engine in " + path,
-                            OpenInTableFormat(db_options, path, families, &handles, &db)));
+                            rocksdb::DB::Open(db_options, path, families, &handles, &db)));
   engine->db_.reset(db);
-  std::copy(handles.begin(), handles.end(), engine->handles_.begin());
+  std::copy_n(handles.begin(), kColumnFamilyCount, engine->handles_.begin());
+  delete handles.back();
   RemoveLeftovers(*db);
   garbage->Attach(db, engine->handles_);
-  engine->metrics_ = std::make_unique<RocksMetrics>("data", options.metrics, db, statistics);
+  engine->metrics_ = std::make_unique<RocksMetrics>(options.metrics, db, statistics);
   if (options.meta_cache_bytes > 0) RETURN_IF_ERROR(FillMetaCache(*engine));
   return engine;
 }

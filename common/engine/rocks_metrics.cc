@@ -86,20 +86,9 @@ bool IsCompactionWithoutSpace(rocksdb::BackgroundErrorReason reason,
 
 }  // namespace
 
-void DescribeWithoutRocksDb(const std::string& engine, uint64_t file_bytes,
-                            metrics::Samples& samples) {
-  const metrics::Labels labels = {{"engine", engine}};
-  for (const Figure& figure : kFigures) {
-    const uint64_t value = figure.property == &Properties::kLiveSstFilesSize ? file_bytes : 0;
-    samples.AddGauge(figure.name, figure.help, static_cast<double>(value), labels);
-  }
-  AddCounters(RocksStatistics(), labels, samples);
-}
-
-RocksMetrics::RocksMetrics(std::string engine, metrics::Registry* registry, rocksdb::DB* db,
+RocksMetrics::RocksMetrics(metrics::Registry* registry, rocksdb::DB* db,
                            std::shared_ptr<const RocksStatistics> statistics)
-    : labels_({{"engine", std::move(engine)}}),
-      db_(db),
+    : db_(db),
       statistics_(std::move(statistics)),
       source_(registry, [this](metrics::Samples& samples) { Describe(samples); }) {}
 
@@ -113,19 +102,18 @@ void RocksMetrics::Describe(metrics::Samples& samples) const {
   AddCounters(*statistics_, labels_, samples);
 }
 
-RocksListener::RocksListener(std::string engine, metrics::Registry* metrics,
-                             env::FailStop* fail_stop)
-    : engine_(std::move(engine)), fail_stop_(fail_stop) {
+RocksListener::RocksListener(metrics::Registry* metrics, env::FailStop* fail_stop)
+    : fail_stop_(fail_stop) {
   if (metrics == nullptr) return;
   const auto counter = [&](const std::string& by) {
     return &metrics->AddCounter("flotilla_engine_table_written_bytes_total",
                                 "Bytes written to tables and blob files by flushes and compactions",
-                                {{"engine", engine_}, {"by", by}});
+                                {{"engine", "data"}, {"by", by}});
   };
   flushed_ = counter("flush");
   compacted_ = counter("compaction");
   without_space_ = &metrics->AddCounter("flotilla_engine_compactions_without_space_total",
-                                        "Compactions retried after ENOSPC", {{"engine", engine_}});
+                                        "Compactions retried after ENOSPC", {{"engine", "data"}});
 }
 
 RocksListener::~RocksListener() { ForgetWriteStalls(this); }
@@ -159,8 +147,7 @@ void RocksListener::OnBackgroundError(rocksdb::BackgroundErrorReason reason,
   // write is in the log.
   if (status->IsShutdownInProgress()) return;
   if (IsCompactionWithoutSpace(reason, *status)) {
-    LOG_WARN("{} engine: no disk space for a compaction, retrying: {}", engine_,
-             status->ToString());
+    LOG_WARN("data engine: no disk space for a compaction, retrying: {}", status->ToString());
     if (without_space_ != nullptr) without_space_->Increment();
     // Nothing is lost: the input tables still exist, and RocksDB retries the compaction a second
     // later. If this remained the database's error, every atomic flush that ends before RocksDB
@@ -168,8 +155,7 @@ void RocksListener::OnBackgroundError(rocksdb::BackgroundErrorReason reason,
     *status = rocksdb::Status::OK();
     return;
   }
-  env::StopForDisk(fail_stop_,
-                   FromRocks(absl::StrCat(engine_, " engine: ", NameOf(reason)), *status));
+  env::StopForDisk(fail_stop_, FromRocks(absl::StrCat("data engine: ", NameOf(reason)), *status));
 }
 
 }  // namespace flotilla::engine

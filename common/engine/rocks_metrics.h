@@ -10,7 +10,6 @@
 #include <atomic>
 #include <cstdint>
 #include <memory>
-#include <string>
 
 #include "common/env/fail_stop.h"
 #include "common/metrics/registry.h"
@@ -55,20 +54,16 @@ class RocksStatistics final : public rocksdb::Statistics {
   std::atomic<uint64_t> stall_micros_{0};
 };
 
-// The same metrics for an engine that has left RocksDB: its files count as tables, the rest is 0.
-void DescribeWithoutRocksDb(const std::string& engine, uint64_t file_bytes,
-                            metrics::Samples& samples);
-
 class RocksMetrics {
  public:
-  // `engine` names it in the metrics: "data". `db` must be open, and stay so until this is gone.
-  RocksMetrics(std::string engine, metrics::Registry* registry, rocksdb::DB* db,
+  // `db` must be open, and stay so until this is gone.
+  RocksMetrics(metrics::Registry* registry, rocksdb::DB* db,
                std::shared_ptr<const RocksStatistics> statistics);
 
  private:
   void Describe(metrics::Samples& samples) const;
 
-  const metrics::Labels labels_;
+  const metrics::Labels labels_ = {{"engine", "data"}};
   rocksdb::DB* const db_;
   const std::shared_ptr<const RocksStatistics> statistics_;
   const metrics::Source source_;
@@ -78,12 +73,11 @@ class RocksMetrics {
 // and stops the process when the disk fails. A compaction that gets ENOSPC is not a failure: it is
 // retried.
 //
-// Thread-safe. The engines derive from it what else they listen to.
+// Thread-safe. The engine derives from it what else it listens to.
 class RocksListener : public rocksdb::EventListener {
  public:
-  // `engine` names it in metrics and messages: "data". `metrics` may be null; without `fail_stop`
-  // the process aborts when the disk fails.
-  RocksListener(std::string engine, metrics::Registry* metrics, env::FailStop* fail_stop);
+  // `metrics` may be null; without `fail_stop` the process aborts when the disk fails.
+  RocksListener(metrics::Registry* metrics, env::FailStop* fail_stop);
   ~RocksListener() override;
 
   void OnCompactionBegin(rocksdb::DB* db, const rocksdb::CompactionJobInfo& info) override;
@@ -93,7 +87,6 @@ class RocksListener : public rocksdb::EventListener {
   void OnBackgroundError(rocksdb::BackgroundErrorReason reason, rocksdb::Status* status) override;
 
  private:
-  const std::string engine_;
   env::FailStop* const fail_stop_;
   metrics::Counter* flushed_ = nullptr;
   metrics::Counter* compacted_ = nullptr;

@@ -38,14 +38,15 @@ std::shared_ptr<rocksdb::Cache> NewBlockCache(uint64_t bytes) {
   return options.MakeSharedCache();
 }
 
-}  // namespace
-
+// The configuration has checked the name.
 rocksdb::CompressionType CompressionOf(const std::string& name) {
   if (name == "none") return rocksdb::kNoCompression;
   if (name == "lz4") return rocksdb::kLZ4Compression;
   CHECK(name == "zstd") << "unknown compression " << name;
   return rocksdb::kZSTD;
 }
+
+}  // namespace
 
 rocksdb::DBOptions MakeDbOptions(const RocksKvOptions& options) {
   rocksdb::DBOptions db;
@@ -91,8 +92,8 @@ rocksdb::ColumnFamilyOptions MakeColumnFamilyOptions(const RocksKvOptions& optio
   // 10 bits a key let 1 % of the lookups of absent keys through.
   table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10, false));
   table.checksum = rocksdb::kXXH3;
-  // Until rocks_table_format.h raises it.
-  table.format_version = 5;
+  // Its checksums also cover the position of a block.
+  table.format_version = 6;
 
   rocksdb::ColumnFamilyOptions family;
   family.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));

@@ -14,7 +14,6 @@
 
 namespace rocksdb {
 class Env;
-enum CompressionType : unsigned char;
 struct ColumnFamilyOptions;
 struct DBOptions;
 }  // namespace rocksdb
@@ -75,9 +74,6 @@ struct RocksKvOptions {
   // Where the files are; null: the file system. For tests.
   rocksdb::Env* env = nullptr;
 };
-
-// Compression by its name; aborts on an unknown name, which the configuration has checked.
-rocksdb::CompressionType CompressionOf(const std::string& name);
 
 // Options of the database and, for every column family alike, of its tables.
 rocksdb::DBOptions MakeDbOptions(const RocksKvOptions& options);

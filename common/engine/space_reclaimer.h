@@ -6,7 +6,7 @@
 //     limited number of bytes written, wherever it lies.
 //   - The last deletions before a pause, if they justify a compaction but made too little garbage
 //     for a flush at once.
-//   - Deletions that release 0.1.0 wrote, whose tables have no marks.
+//   - Deletions in old tables that have no marks.
 //
 // It also merges small tables (table_merger.h), and measures now and then how well large values
 // compress, for the engine's estimates.

@@ -95,12 +95,11 @@ class Host::Impl {
       router_.worker(i).SetWaker(&gated_wakers_.emplace_back(&gates_.requests, waker));
     }
     scheduler->Add(&ticker_);
-    log_engine_->SetFlushPreparation([this, disk = dependencies.disk, last = LastFlush()](
-                                         absl::AnyInvocable<void() &&> done) mutable {
-      const env::Instant began = clock_->Now();
-      if (!MaybeFlush(disk, last)) return std::move(done)();
-      TruncateLogs(began, std::move(done));
-    });
+    log_engine_->SetFlushPreparation(
+        [this, disk = dependencies.disk, last = LastFlush()]() mutable {
+          const env::Instant began = clock_->Now();
+          if (MaybeFlush(disk, last)) TruncateLogs(began);
+        });
   }
   ~Impl() { Stop(); }
 
@@ -197,19 +196,10 @@ class Host::Impl {
   }
 
   // Most entries from before `flushed_at` are applied, so every group can truncate them.
-  void TruncateLogs(env::Instant flushed_at, absl::AnyInvocable<void() &&> done) {
+  void TruncateLogs(env::Instant flushed_at) {
     const env::Instant not_before =
         flushed_at + (AppliedHistory::kRecent + 1) * AppliedHistory::kInterval;
-    struct Countdown {
-      std::atomic<int> left;
-      absl::AnyInvocable<void() &&> done;
-    };
-    const std::shared_ptr<Countdown> countdown(new Countdown{router_.workers(), std::move(done)});
-    for (int i = 0; i < router_.workers(); ++i) {
-      router_.worker(i).Push(TruncateAll{not_before, [countdown] {
-                                           if (--countdown->left == 0) std::move(countdown->done)();
-                                         }});
-    }
+    for (int i = 0; i < router_.workers(); ++i) router_.worker(i).Push(TruncateAll{not_before});
   }
 
   const HostConfig config_;

@@ -79,11 +79,10 @@ struct TruncateRequest {
   RegionId region_id;
   Index index;
 };
-// The log engine is about to write tables: from `not_before` on, when followers no longer need
-// those entries, every group truncates what it can. `done` is called when that is durable.
+// The data were flushed: from `not_before` on, when followers no longer need those entries, every
+// group truncates what it can.
 struct TruncateAll {
   env::Instant not_before;
-  DurableCallback done;
 };
 // The snapshot that was sent to `to` arrived or failed.
 struct SnapshotReport {

@@ -228,18 +228,12 @@ void RaftWorker::Handle(TruncateRequest& message) {
   if (Peer* peer = Find(message.region_id)) peer->truncator().TruncateTo(message.index);
 }
 
-void RaftWorker::Handle(TruncateAll& message) { truncations_.push_back(std::move(message)); }
+void RaftWorker::Handle(TruncateAll& message) { truncations_.push_back(message); }
 
 void RaftWorker::TruncateAllInTime() {
-  const auto due = std::partition(
-      truncations_.begin(), truncations_.end(),
-      [this](const TruncateAll& waiting) { return waiting.not_before > env_.round.now; });
-  if (due == truncations_.end()) return;
+  const auto is_due = [this](const TruncateAll& one) { return one.not_before <= env_.round.now; };
+  if (std::erase_if(truncations_, is_due) == 0) return;
   for (Peer* peer : in_order_) peer->truncator().TruncateBeforeFlush();
-  for (auto it = due; it != truncations_.end(); ++it) {
-    env_.round.durable_callbacks.push_back(std::move(it->done));
-  }
-  truncations_.erase(due, truncations_.end());
 }
 
 void RaftWorker::Handle(SnapshotReport& message) {

@@ -8,6 +8,7 @@
 #ifndef FLOTILLA_COMMON_PDCLIENT_WAITER_H_
 #define FLOTILLA_COMMON_PDCLIENT_WAITER_H_
 
+#include <chrono>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -29,6 +30,13 @@ class ResultWaiter {
       state->result.emplace(std::move(result));
       state->arrived.NotifyAll();
     };
+  }
+
+  // Whether the callback was called within about `limit`.
+  bool Await(std::chrono::nanoseconds limit) {
+    MutexLock lock(state_->mutex);
+    if (!state_->result.has_value()) state_->arrived.WaitFor(state_->mutex, limit);
+    return state_->result.has_value();
   }
 
   // Blocks until the callback was called. Call once.

@@ -59,9 +59,9 @@ struct GroupState {
   std::map<std::string, std::string> records;
 };
 
-// Makes the entries in the engine's memory obsolete: it flushes the data that they wrote, truncates
-// the logs, and calls `done` when that is durable. May block for a moment.
-using FlushPreparation = absl::AnyInvocable<void(absl::AnyInvocable<void() &&> done)>;
+// Makes the entries of full segments obsolete: it flushes the data that they wrote, and has the
+// logs truncated. May block for a moment.
+using FlushPreparation = absl::AnyInvocable<void()>;
 
 class LogEngine {
  public:
@@ -87,10 +87,8 @@ class LogEngine {
   // Whether one of the entries [low, high) changes the members. Errors as Entries.
   virtual absl::StatusOr<bool> HasConfChange(RegionId region_id, Index low, Index high) const;
 
-  // `preparation` runs on an engine thread whenever much was written, before the engine writes its
-  // memory to tables. The engine waits a bounded time for `done`, because entries that are
-  // truncated by then need not be written. Null removes the preparation, which no longer runs once
-  // this returns.
+  // `preparation` runs on an engine thread whenever much was written. Null removes the preparation,
+  // which no longer runs once this returns.
   virtual void SetFlushPreparation(FlushPreparation preparation) = 0;
   // About so many bytes are truncated at a time, so files of that size are worth keeping for reuse.
   // The preparation may call it.

@@ -66,13 +66,13 @@ class SegmentLogEngine::Preparer final : public env::Stage {
   ~Preparer() override { scheduler_.Stop(); }
 
   void Ask() {
-    if (waker_ == nullptr) return preparation_([] {});
+    if (waker_ == nullptr) return preparation_();
     asked_ = true;
     waker_->Wake();
   }
   std::string_view name() const override { return "log-segments"; }
   bool RunOnce() override {
-    if (asked_.exchange(false)) preparation_([] {});
+    if (asked_.exchange(false)) preparation_();
     return false;
   }
 
@@ -95,7 +95,13 @@ absl::StatusOr<std::unique_ptr<SegmentLogEngine>> SegmentLogEngine::Open(
 
 SegmentLogEngine::SegmentLogEngine(env::FileSystem* files, std::string path,
                                    const SegmentLogOptions& options)
-    : files_(files), path_(std::move(path)), options_(options) {}
+    : files_(files),
+      path_(std::move(path)),
+      options_(options),
+      size_metric_(options.metrics, [this](metrics::Samples& samples) {
+        samples.AddGauge("flotilla_engine_table_bytes", "Size of the table files (SST) in bytes",
+                         static_cast<double>(bytes_), {{"engine", "log"}});
+      }) {}
 
 SegmentLogEngine::~SegmentLogEngine() = default;
 

@@ -20,6 +20,7 @@
 #include "common/env/fail_stop.h"
 #include "common/env/file_system.h"
 #include "common/env/updatable_file.h"
+#include "common/metrics/registry.h"
 #include "common/raftlog/log_engine.h"
 #include "common/raftlog/segment_format.h"
 #include "common/raftlog/segment_index.h"
@@ -46,6 +47,8 @@ struct SegmentLogOptions {
   bool prepares_in_write = false;
   // Notified of a damaged entry; if null, only the reader gets the error.
   env::FailStop* fail_stop = nullptr;
+  // Null: the size of the files is not reported.
+  metrics::Registry* metrics = nullptr;
 };
 
 class SegmentLogEngine final : public LogEngine {
@@ -143,6 +146,8 @@ class SegmentLogEngine final : public LogEngine {
   SegmentIndex index_ ABSL_GUARDED_BY(mutex_);
   // The segments that are needed, without a gap. The last one is written to.
   std::map<uint32_t, Segment> segments_ ABSL_GUARDED_BY(mutex_);
+
+  const metrics::Source size_metric_;
 
   // Destroyed first: it may write until then.
   std::unique_ptr<Preparer> preparer_ ABSL_GUARDED_BY(writing_);

@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "common/base/log.h"
+#include "common/base/release.h"
 #include "common/base/status_macros.h"
 #include "common/rpc/event_loop.h"
 
@@ -76,6 +77,13 @@ void Founding::Meet(const founding::v1::MeetRequest& request, founding::v1::Meet
         "member ", request.from(), " is of ", absl::StrJoin(request.members(), ","), ", member ",
         parts_.members->self().name, " is of ", absl::StrJoin(names, ","))));
   }
+  // The first leader founds the cluster at its own release, whose entries an older member would
+  // skip.
+  if (!IsFounded() && request.release() != kNewestClusterVersion.ToString()) {
+    return std::move(done)(absl::FailedPreconditionError(absl::StrCat(
+        "the members of a new cluster need one release: start member ", request.from(), " with ",
+        kNewestClusterVersion.ToString(), ", like member ", parts_.members->self().name)));
+  }
   {
     MutexLock lock(mutex_);
     founding::v1::Record* const record = response->mutable_record();
@@ -122,6 +130,7 @@ void Founding::AskAll() {
 void Founding::Ask(const Member& member) {
   founding::v1::MeetRequest request;
   request.set_from(parts_.members->self().name);
+  request.set_release(kNewestClusterVersion.ToString());
   for (const std::string& name : NamesOf(*parts_.members)) request.add_members(name);
   rpc::CallOptions options;
   options.timeout = kAskTimeout;

@@ -65,7 +65,7 @@ struct LeaderState {
   // Until it is set, `cluster` has only some of the stored regions.
   std::atomic<bool> has_regions{false};
   // The cluster's (cluster_version.h).
-  std::atomic<Release> version{kRelease0_1};
+  std::atomic<Release> version{kOldestClusterVersion};
   Cluster cluster;
   HotKeys hot_keys;
   SpareCpu spare_cpu;

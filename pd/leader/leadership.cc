@@ -4,7 +4,6 @@
 
 #include "common/base/check.h"
 #include "common/base/log.h"
-#include "common/config/option_set.h"
 #include "pd/meta/cluster_version.h"
 #include "pd/meta/member.h"
 #include "pd/meta/meta_reader.h"
@@ -19,6 +18,10 @@ constexpr env::Duration kRetryInterval = std::chrono::milliseconds(200);
 constexpr env::Duration kSilentLimit = std::chrono::seconds(3);
 constexpr env::Duration kHandOnInterval = std::chrono::milliseconds(700);
 
+Release HighestVersion(const ScheduleConfig& config) {
+  return config.raise_cluster_version ? kNewestClusterVersion : kOldestClusterVersion;
+}
+
 }  // namespace
 
 void VersionKeeper::Tick(const std::shared_ptr<LeaderState>& state) {
@@ -27,11 +30,9 @@ void VersionKeeper::Tick(const std::shared_ptr<LeaderState>& state) {
   const MetaReader reader = store_->reader();
   const Release version = VersionOf(MustRead(reader.Cluster()));
   state->version = version;
-  const Release own = Release::Parse(config::ProductVersion()).value_or(kRelease0_1).Line();
-  if (version >= own || !state->directives.Get()->config.raise_cluster_version) return;
-  // Also of members whose release is not recorded yet.
-  if (!store_->AllMembersKnow(kCommandLevel)) return;
-  const Release possible = FindOldest(reader, {own, "this member of PD"}).release.Line();
+  if (version >= HighestVersion(state->directives.Get()->config)) return;
+  const Release possible =
+      FindOldest(reader, {kNewestClusterVersion, "this member of PD"}).release.Line();
   if (possible <= version) return;
   if (const absl::Status refused = store_->RefuseOlder(possible); !refused.ok()) {
     std::string why(refused.message());
@@ -180,12 +181,12 @@ void Leadership::Handle(const SteppedDown&) {
   state_.reset();
 }
 
-void Leadership::Handle(const ClusterInitialized& event) {
+void Leadership::Handle(const Prepared& event) {
   if (term_ != event.term || state_ != nullptr) return;
   if (event.status.ok()) {
     next_run_.reset();
   } else {
-    LOG_WARN("PD leader: could not choose the cluster id, retrying: {}", event.status.ToString());
+    LOG_WARN("PD leader: could not prepare the cluster, retrying: {}", event.status.ToString());
   }
 }
 
@@ -199,9 +200,14 @@ void Leadership::Begin() {
   uint64_t id = 0;
   while (id == 0) id = random_.Next();
   command.mutable_init_cluster()->set_cluster_id(id);
+  command.mutable_init_cluster()->set_cluster_version(HighestVersion(options_.schedule).ToString());
+  Prepare(std::move(command));
+}
+
+void Leadership::Prepare(meta::v1::Command command) {
   store_->Propose(*term_, std::move(command),
                   [this, term = *term_](absl::StatusOr<meta::v1::Result> result) {
-                    inbox_.PushCompletion(ClusterInitialized{term, result.status()});
+                    inbox_.PushCompletion(Prepared{term, result.status()});
                   });
 }
 
@@ -227,14 +233,20 @@ void Leadership::Lead(const meta::v1::ClusterMeta& cluster) {
     state->coordinator->splits().AddBorders(state->directive_source.AddKeyspace(keyspace));
   }
   state->directive_source.Refresh();
+  if (VersionOf(cluster) < kOldestClusterVersion) {
+    const std::string version = HighestVersion(state->directives.Get()->config).ToString();
+    LOG_INFO("PD leader: raising the cluster version to {} after a full stop", version);
+    meta::v1::Command command;
+    command.mutable_raise_cluster_version()->set_version(version);
+    command.mutable_raise_cluster_version()->set_after_full_stop(true);
+    return Prepare(std::move(command));
+  }
   // Rings are counted as their regions are loaded, rather than later under the cluster's lock.
   state->cluster.WithView([directives = state->directives.Get()](const ClusterView& view) {
     for (const auto& [keyspace, ring] : directives->rings) view.regions.CensusOf(ring);
   });
   next_region_ = 0;
   LoadPageOfRegions(*state);
-  // Before any request: a new cluster begins with its own release.
-  version_keeper_.Tick(state);
   {
     MutexLock lock(mutex_);
     if (ready_term_ != state->term) return;

@@ -2,7 +2,8 @@
 //
 // The lifecycle of one leadership:
 //   1. Raft elects this member; once everything committed before is applied, OnLeaderReady(term).
-//   2. The stage makes sure that the cluster has an id: the first leader ever proposes one.
+//   2. The stage makes sure that the cluster has an id: the first leader ever proposes one, with
+//      the cluster's version. It raises a version that is below the floor.
 //   3. It builds the LeaderState from the stored metadata and publishes it: requests are answered.
 //      Those about regions are refused until all regions are loaded, a page at a time.
 //   4. While it leads, the stage runs the coordinator's ticks.
@@ -118,18 +119,20 @@ class Leadership final : public env::Stage {
     Term term;
   };
   struct SteppedDown {};
-  struct ClusterInitialized {
+  struct Prepared {
     Term term;
     absl::Status status;
   };
-  using Event = std::variant<Elected, SteppedDown, ClusterInitialized>;
+  using Event = std::variant<Elected, SteppedDown, Prepared>;
 
   void HandOnIfSilent(env::Instant now);
   void Handle(const Elected& event);
   void Handle(const SteppedDown& event);
-  void Handle(const ClusterInitialized& event);
+  void Handle(const Prepared& event);
   // Proposes a cluster id if there is none, else starts to lead.
   void Begin();
+  // Proposes a command that must be applied before this member serves, and then begins again.
+  void Prepare(meta::v1::Command command);
   void Lead(const meta::v1::ClusterMeta& cluster);
   void LoadPageOfRegions(LeaderState& state);
   void AddCallbacks(const std::shared_ptr<LeaderState>& state,

@@ -95,15 +95,6 @@ bool Members::IsAnswering(PeerId id, env::Instant now) const {
   return *contact->second.heard >= elected_ && now - *contact->second.heard <= kPatience;
 }
 
-bool Members::AllKnow(uint32_t command_level) const {
-  const std::vector<PeerId> peers = PeersOf(conf_state());
-  return std::all_of(peers.begin(), peers.end(), [this, command_level](PeerId peer) {
-    std::optional<Member> member = ToldBy(peer);
-    if (!member.has_value()) member = Find(peer);
-    return member.has_value() && member->command_level >= command_level;
-  });
-}
-
 absl::Status Members::RaiseFloor(Release floor, env::Instant now) {
   bool is_raised = true;
   for (const PeerId peer : PeersOf(conf_state())) {
@@ -130,7 +121,7 @@ void Members::OnFloor(PeerId id, Release floor) {
 Release Members::FloorOf(PeerId id) const {
   MutexLock lock(mutex_);
   const auto contact = contacts_.find(id);
-  return contact == contacts_.end() ? kRelease0_1 : contact->second.floor;
+  return contact == contacts_.end() ? kOldestClusterVersion : contact->second.floor;
 }
 
 Release Members::WantedFloor() const {
@@ -138,6 +129,11 @@ Release Members::WantedFloor() const {
   Release wanted = raised_floor_;
   for (const auto& [id, contact] : contacts_) wanted = std::max(wanted, contact.floor);
   return wanted;
+}
+
+bool Members::IsCurrent(PeerId id) const {
+  const std::optional<Member> told = ToldBy(id);
+  return told.has_value() && Release::Parse(told->version) >= FloorOf(self().id);
 }
 
 absl::StatusOr<std::string> Members::NextAddress(PeerId id) {

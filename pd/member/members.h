@@ -65,10 +65,6 @@ class Members {
     return HasListened(now) && !IsAnswering(id, now);
   }
 
-  // Can every member, learners included, apply the replicated commands of this level? What a member
-  // reported last counts, else its stored record.
-  bool AllKnow(uint32_t command_level) const;
-
   // --- The oldest release that may be started with a member's data ------------------------------
   // An older release skips entries of the log, so the cluster's version is raised only once no
   // member can be started with one:
@@ -86,6 +82,9 @@ class Members {
   Release FloorOf(PeerId id) const;
   // The floor that this member should have persisted.
   Release WantedFloor() const;
+  // Whether the member has reported a release that this member's own floor allows. One that was
+  // absent during a full stop has not written that floor, so it may return with its old program.
+  bool IsCurrent(PeerId id) const;
 
   // Where to try to reach it next: all addresses that may be its own, in turn. NotFound: none.
   absl::StatusOr<std::string> NextAddress(PeerId id);
@@ -97,7 +96,7 @@ class Members {
     std::optional<Member> told;
     std::optional<env::Instant> heard;
     size_t attempts = 0;
-    Release floor = kRelease0_1;
+    Release floor = kOldestClusterVersion;
   };
 
   std::vector<Member> Describe(const std::vector<PeerId>& peers) const;
@@ -108,7 +107,7 @@ class Members {
   mutable Mutex mutex_;
   std::map<PeerId, Contact> contacts_ ABSL_GUARDED_BY(mutex_);
   env::Instant elected_ ABSL_GUARDED_BY(mutex_);
-  Release raised_floor_ ABSL_GUARDED_BY(mutex_) = kRelease0_1;  // By this member, as the leader.
+  Release raised_floor_ ABSL_GUARDED_BY(mutex_) = kOldestClusterVersion;  // As the leader.
 };
 
 }  // namespace flotilla::pd

@@ -19,6 +19,13 @@ namespace {
 
 constexpr env::Duration kFloorInterval = std::chrono::milliseconds(500);
 constexpr env::Duration kFloorRetry = std::chrono::seconds(10);
+constexpr env::Duration kOldMemberLogInterval = std::chrono::minutes(1);
+
+Bytes DescribeSelf(const Members& members) {
+  membership::v1::Member who = ToProto(members.self());
+  who.set_oldest_release(members.FloorOf(members.self().id).ToString());
+  return Bytes(who.SerializeAsString());
+}
 
 }  // namespace
 
@@ -48,7 +55,7 @@ absl::StatusOr<raft::Snapshot> DecodeInstalling(std::string_view record) {
 
 MetaDelegate::MetaDelegate(const Parts& parts, absl::AnyInvocable<void()> on_removed)
     : parts_(parts),
-      who_(ToProto(parts.members->self()).SerializeAsString()),
+      who_(DescribeSelf(*parts.members)),
       on_removed_(std::move(on_removed)),
       keeper_(parts.members, parts.clock) {}
 
@@ -65,21 +72,36 @@ bool MetaDelegate::AcceptMessage(const net::Envelope& envelope) {
       envelope.message.to != parts_.members->self().id) {
     return false;
   }
-  parts_.members->OnHeard(from, parts_.clock->Now());
   membership::v1::Member who;
   const std::string_view context = envelope.context.view();
   if (who.ParseFromArray(context.data(), static_cast<int>(context.size())) &&
       who.id() == from.value() && !who.address().empty()) {
     parts_.members->Learn(FromProto(who));
-    parts_.members->OnFloor(from, Release::Parse(who.oldest_release()).value_or(kRelease0_1));
+    parts_.members->OnFloor(from,
+                            Release::Parse(who.oldest_release()).value_or(kOldestClusterVersion));
   }
-  return true;
+  const env::Instant now = parts_.clock->Now();
+  if (parts_.members->IsCurrent(from)) {
+    parts_.members->OnHeard(from, now);
+    return true;
+  }
+  if (now >= next_old_member_log_) {
+    next_old_member_log_ = now + kOldMemberLogInterval;
+    LOG_WARN(
+        "PD member {}: ignored, because its release is too old; start release {} or later there",
+        who.name(), parts_.members->FloorOf(parts_.members->self().id).ToString());
+  }
+  return false;
 }
 
 bool MetaDelegate::AddressMessage(net::Envelope& envelope) {
   envelope.to_store = StoreId(envelope.message.to.value());
   envelope.context = who_;
-  return true;
+  // An older release would skip entries that it does not know. It answers heartbeats, and so
+  // reports its release.
+  return parts_.members->IsCurrent(envelope.message.to) ||
+         !(std::holds_alternative<raft::AppendRequest>(envelope.message.body) ||
+           std::holds_alternative<raft::InstallSnapshot>(envelope.message.body));
 }
 
 absl::StatusOr<raft::Snapshot> MetaDelegate::SnapshotFor(PeerId, Index min_index) {
@@ -166,9 +188,7 @@ void MetaDelegate::FollowFloor() {
     return;
   }
   members.OnFloor(self, wanted);
-  membership::v1::Member who = ToProto(members.self());
-  who.set_oldest_release(wanted.ToString());
-  who_ = Bytes(who.SerializeAsString());
+  who_ = DescribeSelf(members);
 }
 
 void MetaDelegate::OnStop() {

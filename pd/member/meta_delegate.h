@@ -74,6 +74,7 @@ class MetaDelegate final : public multiraft::PeerDelegate {
   env::Instant next_look_;  // When to check the floor next.
   absl::AnyInvocable<void()> on_removed_;
   MemberKeeper keeper_;
+  env::Instant next_old_member_log_;
   multiraft::PeerHandle* handle_ = nullptr;
   Term ready_term_;
   // The kInstallingRecord is needed until the metadata are flushed up to here; 0: there is none.

@@ -31,9 +31,6 @@ class RaftMetaStore final : public MetaStore {
   void Propose(Term term, meta::v1::Command command, Callback callback) override;
   void Read(ReadCallback callback) override;
   MetaReader reader() const override { return MetaReader(engine_); }
-  bool AllMembersKnow(uint32_t command_level) const override {
-    return members_->AllKnow(command_level);
-  }
   absl::Status RefuseOlder(Release release) override {
     return members_->RaiseFloor(release, clock_->Now());
   }

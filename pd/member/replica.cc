@@ -37,6 +37,7 @@ absl::StatusOr<std::unique_ptr<Replica>> Replica::Open(const ReplicaOptions& opt
 Replica::Replica(const ReplicaOptions& options, ReplicaDependencies dependencies,
                  const MemberList& configured)
     : deps_(std::move(dependencies)), members_(configured, deps_.kv_engine) {
+  members_.OnFloor(members_.self().id, deps_.floor);
   multiraft::HostConfig host_config = options.host;
   host_config.store_id = StoreId(members_.self().id.value());
   // A follower's state is what `pd recover` looks at first, and PD writes too little for batches.

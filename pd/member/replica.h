@@ -43,6 +43,8 @@ struct ReplicaDependencies {
   net::Transport* transport = nullptr;
   metrics::Registry* metrics = nullptr;
   env::FailStop* fail_stop = nullptr;
+  // The oldest release that may be started with the member's data.
+  Release floor = kOldestClusterVersion;
   // Persists that the member's data need this release or a later one. On the raft worker's thread,
   // once for each release.
   std::function<absl::Status(Release)> refuse_older = [](Release) { return absl::OkStatus(); };

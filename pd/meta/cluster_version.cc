@@ -19,11 +19,11 @@ std::string NameOf(const membership::v1::Member& member) {
 
 // Nothing: it is no release of Flotilla, and so no server that takes part in its groups.
 std::optional<Release> ReleaseOf(const metapb::Store& store) {
-  return Release::Parse(store.git_hash());
+  return store.git_hash().empty() ? replayed::kUnrecorded : Release::Parse(store.git_hash());
 }
 
 Release ReleaseOf(const membership::v1::Member& member) {
-  return Release::Parse(member.version()).value_or(kRelease0_1);
+  return Release::Parse(member.version()).value_or(replayed::kUnrecorded);
 }
 
 template <typename Server>
@@ -34,7 +34,7 @@ void KeepOlder(const Server& server, Release release, RunningServer& oldest) {
 }  // namespace
 
 Release VersionOf(const meta::v1::ClusterMeta& cluster) {
-  return Release::Parse(cluster.cluster_version()).value_or(kRelease0_1);
+  return Release::Parse(cluster.cluster_version()).value_or(replayed::kUnrecorded);
 }
 
 RunningServer FindOldest(const MetaReader& reader, RunningServer self) {

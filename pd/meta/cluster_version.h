@@ -1,6 +1,6 @@
 // The cluster's version: the release whose log entries and formats are in use. Servers of an older
 // release stop at such entries or skip them, so the version is raised only once every store and
-// every member of PD runs that release, and is never lowered.
+// every member of PD runs that release, or after a full stop. It is never lowered.
 //
 // Pure: depends only on the stored state, so that every member gets the same result.
 #ifndef FLOTILLA_PD_META_CLUSTER_VERSION_H_
@@ -14,6 +14,20 @@
 #include "pd/meta/meta_reader.h"
 
 namespace flotilla::pd {
+
+// A log that is replayed may have commands from below the floor. Members may have applied different
+// parts of it under their old release, so they would diverge if a command did not have the effect
+// that it had at its version.
+namespace replayed {
+// Servers and clusters of this release recorded none.
+inline constexpr Release kUnrecorded{0, 1, 0};
+// The keys with TiDB's oldest transactions hold back GC.
+inline constexpr Release kMinStartBarriers{0, 2, 0};
+// PD applies etcd's commands, and counts its keys by groups.
+inline constexpr Release kEtcdCommands{0, 3, 0};
+// A store becomes a tombstone without a scan of all regions.
+inline constexpr Release kQuickTombstones{0, 5, 0};
+}  // namespace replayed
 
 Release VersionOf(const meta::v1::ClusterMeta& cluster);
 
@@ -32,8 +46,8 @@ RunningServer FindOldest(const MetaReader& reader, RunningServer self);
 // OutOfRange, with both releases and the remedy, when the server's is older than `version`.
 absl::Status CheckRelease(const RunningServer& server, Release version);
 // Checks the release of a registering store. `is_ours`: through StoreRegistry, which only
-// Flotilla's stores call, and where no release means 0.1.0. PutStore is called by programs for the
-// public protocol with any `git_hash` or none: there only one that is a release counts.
+// Flotilla's stores call, and where no release means kUnrecorded. PutStore is called by programs
+// for the public protocol with any `git_hash` or none: there only one that is a release counts.
 absl::Status CheckStoreRelease(const metapb::Store& store, bool is_ours, Release version);
 absl::Status CheckMemberRelease(const membership::v1::Member& member, Release version);
 

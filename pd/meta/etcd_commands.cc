@@ -20,7 +20,7 @@ namespace {
 constexpr int kLeaseSerialShift = 16;
 constexpr int64_t kLastLeaseSerialMs = int64_t{1} << 46;
 
-// The limit before cluster version 0.3.0. ResourceExhausted: there would be too many.
+// The limit below replayed::kEtcdCommands. ResourceExhausted: there would be too many.
 absl::Status CheckKeyCount(const meta::v1::EtcdEvents& events, const MetaReader& reader) {
   int64_t more = 0;
   for (const meta::v1::EtcdEvents::Event& event : events.events()) {
@@ -64,8 +64,7 @@ absl::Status MoveSafePoint(absl::string_view value, const MetaReader& reader, in
 
 std::vector<meta::v1::GcBarrier> AllBarriers(const MetaReader& reader) {
   std::vector<meta::v1::GcBarrier> barriers = MustRead(reader.Barriers());
-  // Members of release 0.1.0 ignore these keys, and all members must apply a command alike.
-  if (!VersionOf(MustRead(reader.Cluster())).Has(features::kGc)) return barriers;
+  if (VersionOf(MustRead(reader.Cluster())) < replayed::kMinStartBarriers) return barriers;
   const KeyRange range = PrefixRange(kEtcdMinStartPrefix);
   for (const mvccpb::KeyValue& pair : MustRead(reader.EtcdRange(range.start, range.end))) {
     uint64_t start_ts = 0;
@@ -133,7 +132,7 @@ absl::Status MetaCommands::WriteEtcd(meta::v1::EtcdEvents& events) {
 }
 
 absl::Status MetaCommands::CommitEtcd(meta::v1::EtcdEvents& events, meta::v1::EtcdTotals& totals) {
-  RETURN_IF_ERROR(ChargeKeyQuotas(events, &KeyQuota::keys, totals));
+  RETURN_IF_ERROR(ChargeKeyQuotas(events, totals));
   RETURN_IF_ERROR(WriteEtcd(events));
   if (!events.events().empty()) {
     Put(EtcdChangeKey(events.revision()), events);
@@ -163,7 +162,7 @@ MetaCommands::ResultOr MetaCommands::Do(const meta::v1::ChangeEtcd& command) {
   meta::v1::Result result;
   meta::v1::EtcdEvents& events = *result.mutable_etcd();
   ASSIGN_OR_RETURN(events, PlanEtcdChanges(*reader_, command));
-  if (!VersionOf(Cluster()).Has(features::kEtcdCommands)) {
+  if (VersionOf(Cluster()) < replayed::kEtcdCommands) {
     RETURN_IF_ERROR(CheckKeyCount(events, *reader_));
     RETURN_IF_ERROR(WriteEtcd(events));
   } else {
@@ -175,7 +174,9 @@ MetaCommands::ResultOr MetaCommands::Do(const meta::v1::ChangeEtcd& command) {
 
 MetaCommands::ResultOr MetaCommands::Do(const meta::v1::EtcdCommand& command) {
   const meta::v1::ClusterMeta cluster = Cluster();
-  RETURN_IF_ERROR(VersionOf(cluster).Check(features::kEtcdCommands));
+  if (VersionOf(cluster) < replayed::kEtcdCommands) {
+    return absl::FailedPreconditionError("the cluster's version has no commands of etcd");
+  }
   meta::v1::EtcdTotals totals = EtcdTotalsOf(*reader_);
   meta::v1::Result result;
   meta::v1::EtcdEvents& events = *result.mutable_etcd();

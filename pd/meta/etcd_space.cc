@@ -111,8 +111,7 @@ meta::v1::EtcdTotals EtcdTotalsOf(const MetaReader& reader) {
   return totals;
 }
 
-absl::Status ChargeKeyQuotas(const meta::v1::EtcdEvents& events, size_t KeyQuota::*limit,
-                             meta::v1::EtcdTotals& totals) {
+absl::Status ChargeKeyQuotas(const meta::v1::EtcdEvents& events, meta::v1::EtcdTotals& totals) {
   const auto before = totals.groups();
   for (const meta::v1::EtcdEvents::Event& event : events.events()) {
     if (event.has_before()) CountPair(event.before(), -1, totals);
@@ -120,10 +119,10 @@ absl::Status ChargeKeyQuotas(const meta::v1::EtcdEvents& events, size_t KeyQuota
   }
   for (int i = 0; i < before.size(); ++i) {
     const KeyQuota& quota = kKeyQuotas[i];
-    if (GrowsBeyond(before[i].keys(), totals.groups(i).keys(), quota.*limit) ||
+    if (GrowsBeyond(before[i].keys(), totals.groups(i).keys(), quota.keys) ||
         GrowsBeyond(before[i].bytes(), totals.groups(i).bytes(), kMaxKeyGroupBytes)) {
       return absl::ResourceExhaustedError(
-          absl::StrCat("PD keeps at most ", quota.*limit, " keys and ", kMaxKeyGroupBytes >> 20,
+          absl::StrCat("PD keeps at most ", quota.keys, " keys and ", kMaxKeyGroupBytes >> 20,
                        " MiB ", quota.prefix.empty() ? "outside of the known prefixes" : "below ",
                        ToAbsl(quota.prefix), ": delete some first"));
     }

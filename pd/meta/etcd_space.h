@@ -24,7 +24,7 @@ namespace flotilla::pd {
 
 inline constexpr size_t kMaxEtcdKeyBytes = 1024;
 inline constexpr size_t kMaxEtcdValueBytes = 64 << 10;
-// Of all groups together, before cluster version 0.3.0.
+// Of all groups together, below replayed::kEtcdCommands.
 inline constexpr size_t kMaxEtcdKeys = 1000;
 
 inline constexpr int64_t kMaxEtcdLeases = 10'000;
@@ -42,16 +42,14 @@ struct KeyQuota {
   // Empty: all keys that belong to no other group.
   std::string_view prefix;
   size_t keys;
-  // Before cluster version 0.3.0. These add up to kMaxEtcdKeys.
-  size_t keys_before_0_3;
 };
 
 // TiDB's servers and schema, global configuration, resource groups, PD's own, the rest.
-inline constexpr KeyQuota kKeyQuotas[] = {{"/tidb/", 10'000, 200},
-                                          {"/global/config", 250, 250},
-                                          {"resource_group/", 250, 250},
-                                          {"/flotilla/", 20, 20},
-                                          {"", 2000, 280}};
+inline constexpr KeyQuota kKeyQuotas[] = {{"/tidb/", 10'000},
+                                          {"/global/config", 250},
+                                          {"resource_group/", 250},
+                                          {"/flotilla/", 20},
+                                          {"", 2000}};
 // Limits the total size of the keys and values in one group.
 inline constexpr size_t kMaxKeyGroupBytes = 4 << 20;
 
@@ -86,8 +84,7 @@ void AddFixedPair(std::string_view key, std::string_view value, const KeyRange& 
 meta::v1::EtcdTotals EtcdTotalsOf(const MetaReader& reader);
 // Adds the events to the groups' totals. ResourceExhausted: a group would be over its quota, and
 // have more than before.
-absl::Status ChargeKeyQuotas(const meta::v1::EtcdEvents& events, size_t KeyQuota::*limit,
-                             meta::v1::EtcdTotals& totals);
+absl::Status ChargeKeyQuotas(const meta::v1::EtcdEvents& events, meta::v1::EtcdTotals& totals);
 
 // Returns the events of the changes, without making them. InvalidArgument: a key or value is too
 // large, or a key comes twice.

@@ -1,7 +1,7 @@
 // The latest changes of the etcd keys, for clients that watch them.
 //
 // Every member applies the same commands, so each has the same history and a client can resume at
-// another one. It is in memory, and from cluster version 0.3.0 on also part of the replicated
+// another one. It is in memory, and also part of the replicated
 // state, from which a member loads it after a start or a snapshot. A client that asks for older
 // changes gets an error and has to read the keys again.
 //

@@ -23,7 +23,6 @@ MemberList::MemberList(std::vector<Member> members, std::string_view self)
   }
   CHECK(found) << "member " << self << " is not in the list of members";
   members_[self_].version = std::string(config::ProductVersion());
-  members_[self_].command_level = kCommandLevel;
 }
 
 const Member* MemberList::Find(PeerId id) const {

@@ -11,11 +11,6 @@
 
 namespace flotilla::pd {
 
-// Members apply commands that they do not know as errors, and would come to different states. Level
-// 1 has the commands of release 0.2.0, among them the one that raises the cluster's version. Later
-// commands wait for that version as features (common/base/release.h), so the level stays.
-inline constexpr uint32_t kCommandLevel = 1;
-
 struct Member {
   std::string name;
   // host:port, for clients and for the other members.
@@ -23,9 +18,8 @@ struct Member {
   // Its Raft peer id, and its store id in the transport. A founder's id is derived from its name; a
   // member that joined later has a random one.
   PeerId id;
-  // These describe the program that it runs. Flotilla 0.1.0 reports neither: empty and 0.
+  // The release that it runs. Empty: not known.
   std::string version = {};
-  uint32_t command_level = 0;
 
   bool operator==(const Member&) const = default;
 };
@@ -36,7 +30,7 @@ PeerId MemberId(std::string_view name);
 class MemberList {
  public:
   // REQUIRES: `self` is the name of one of `members`; names and ids are unique. `self` gets the
-  // version and the command level of this program.
+  // release of this program.
   MemberList(std::vector<Member> members, std::string_view self);
 
   const std::vector<Member>& all() const { return members_; }

@@ -75,8 +75,7 @@ absl::Status CheckAddition(const MetaReader& reader, const raft::ConfState& conf
 }  // namespace
 
 Member FromProto(const membership::v1::Member& member) {
-  return {member.name(), member.address(), PeerId(member.id()), member.version(),
-          member.command_level()};
+  return {member.name(), member.address(), PeerId(member.id()), member.version()};
 }
 
 membership::v1::Member ToProto(const Member& member) {
@@ -85,7 +84,8 @@ membership::v1::Member ToProto(const Member& member) {
   out.set_name(member.name);
   out.set_address(member.address);
   out.set_version(member.version);
-  out.set_command_level(member.command_level);
+  // A leader of release 0.5.0 proposes most commands only while all members report this level.
+  out.set_command_level(1);
   return out;
 }
 
@@ -167,8 +167,10 @@ MetaCommands::ResultOr MetaCommands::Do(const meta::v1::RaiseClusterVersion& com
   }
   meta::v1::ClusterMeta cluster = Cluster();
   if (*version <= VersionOf(cluster)) return meta::v1::Result();
-  // Again: a server may have registered since the leader looked.
-  RETURN_IF_ERROR(CheckRelease(FindOldest(*reader_, {*version, ""}), *version));
+  if (!command.after_full_stop()) {
+    // Again: a server may have registered since the leader looked.
+    RETURN_IF_ERROR(CheckRelease(FindOldest(*reader_, {*version, ""}), *version));
+  }
   cluster.set_cluster_version(version->ToString());
   Put(kClusterKey, cluster);
   return meta::v1::Result();

@@ -102,11 +102,11 @@ MetaCommands::ResultOr MetaCommands::Carry(const meta::v1::Command& command) {
     case meta::v1::Command::kPutMember:
       return Do(command.put_member());
     default:
-      return CarryNewer(command);
+      return CarryOthers(command);
   }
 }
 
-MetaCommands::ResultOr MetaCommands::CarryNewer(const meta::v1::Command& command) {
+MetaCommands::ResultOr MetaCommands::CarryOthers(const meta::v1::Command& command) {
   switch (command.body_case()) {
     case meta::v1::Command::kRecordAudit:
       return Do(command.record_audit());
@@ -151,6 +151,7 @@ MetaCommands::ResultOr MetaCommands::Do(const meta::v1::InitCluster& command) {
   if (cluster.cluster_id() == 0) {
     if (command.cluster_id() == 0) return absl::InvalidArgumentError("cluster id 0");
     cluster.set_cluster_id(command.cluster_id());
+    cluster.set_cluster_version(command.cluster_version());
     cluster.set_created_at_ms(now_ms_);
     cluster.set_next_id(1);
     cluster.set_next_keyspace_id(1);
@@ -317,7 +318,7 @@ MetaCommands::ResultOr MetaCommands::Do(const meta::v1::DeleteGcBarrier& command
   meta::v1::Result result;
   const std::vector<meta::v1::GcBarrier> barriers = AllBarriers(*reader_);
   if (command.barrier_id().starts_with(kEtcdMinStartPrefix) &&
-      VersionOf(Cluster()).Has(features::kGc)) {
+      VersionOf(Cluster()) >= replayed::kMinStartBarriers) {
     // The key of a server that has stopped may have no lease that would remove it.
     meta::v1::ChangeEtcd deletion;
     deletion.add_changes()->set_key(command.barrier_id());
@@ -352,10 +353,9 @@ MetaCommands::ResultOr MetaCommands::Do(const meta::v1::BuryStore& command) {
     return absl::FailedPreconditionError(
         absl::StrCat("store ", command.store_id(), " was neither declared lost nor removed"));
   }
-  // The leader has counted the store's replicas. Members of older releases read all regions to
-  // check that, which takes seconds in a large cluster, and all members must decide alike.
+  // The leader has counted the store's replicas. A scan takes seconds in a large cluster.
   std::vector<metapb::Region> regions;
-  if (!VersionOf(Cluster()).Has(features::kQuickTombstones)) regions = MustRead(reader_->Regions());
+  if (VersionOf(Cluster()) < replayed::kQuickTombstones) regions = MustRead(reader_->Regions());
   for (const metapb::Region& region : regions) {
     for (const metapb::Peer& peer : region.peers()) {
       if (peer.store_id() != store->id()) continue;

@@ -30,7 +30,7 @@ inline constexpr size_t kMaxQuotas = 1000;
 // The latest entry of the trail that is no longer kept; 0: there is none.
 uint64_t DroppedAuditId(const meta::v1::AuditHead& head, audit::v1::Trail trail);
 
-// The GC barriers, also expired ones. From cluster version 0.2.0 on, each key under
+// The GC barriers, also expired ones. From replayed::kMinStartBarriers on, each key under
 // kEtcdMinStartPrefix counts as a barrier of that name.
 std::vector<meta::v1::GcBarrier> AllBarriers(const MetaReader& reader);
 
@@ -48,8 +48,8 @@ class MetaCommands {
   using ResultOr = absl::StatusOr<meta::v1::Result>;
 
   ResultOr Carry(const meta::v1::Command& command);
-  // The commands that were added after release 0.1.0.
-  ResultOr CarryNewer(const meta::v1::Command& command);
+  // The second half of Carry.
+  ResultOr CarryOthers(const meta::v1::Command& command);
   ResultOr Do(const auth::v1::RightsChange& command);
   // In audit_commands.cc.
   void Record(audit::v1::Entry entry);
@@ -71,7 +71,8 @@ class MetaCommands {
   ResultOr Do(const meta::v1::ResumeGc& command);
   // Writes the keys. Without events, it sets their revision to the present one.
   absl::Status WriteEtcd(meta::v1::EtcdEvents& events);
-  // WriteEtcd within the quotas, and the history and totals with it: from cluster version 0.3.0 on.
+  // WriteEtcd within the quotas, and the history and totals with it: from replayed::kEtcdCommands
+  // on.
   absl::Status CommitEtcd(meta::v1::EtcdEvents& events, meta::v1::EtcdTotals& totals);
   // Moves the safe point with its key, and records that a TiDB server has registered.
   absl::Status FollowGcKeys(const meta::v1::EtcdEvents& events);

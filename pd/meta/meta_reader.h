@@ -91,7 +91,7 @@ class MetaReader {
   absl::StatusOr<std::optional<meta::v1::EtcdLease>> EtcdLease(int64_t id) const;
   absl::StatusOr<std::vector<meta::v1::EtcdLease>> EtcdLeases() const;
   absl::StatusOr<std::vector<std::string>> EtcdKeysOfLease(int64_t id) const;
-  // nullopt: nothing was written since the cluster version became 0.3.0, or since a recovery.
+  // nullopt: no key was written since an upgrade brought the totals, or since a recovery.
   absl::StatusOr<std::optional<meta::v1::EtcdTotals>> EtcdTotals() const;
   // Empty if the history does not have it.
   absl::StatusOr<meta::v1::EtcdEvents> EtcdChange(int64_t revision) const;

@@ -35,18 +35,6 @@ class MetaStore {
 
   virtual MetaReader reader() const = 0;
 
-  // Can all members of PD apply commands of this level (kCommandLevel in member.h)?
-  virtual bool AllMembersKnow(uint32_t command_level) const = 0;
-  // May the commands of `feature` be proposed? Not before the cluster's version is raised: until
-  // then a member may be of an older release, or become one again. It would refuse them, and
-  // diverge.
-  bool MayPropose(const Feature& feature) const {
-    return AllMembersKnow(kCommandLevel) && VersionOf(MustRead(reader().Cluster())).Has(feature);
-  }
-  absl::Status CheckMayPropose(const Feature& feature) const {
-    return MayPropose(feature) ? absl::OkStatus() : feature.Refusal();
-  }
-
   // Ensures that no member of PD can be started with a release older than this one, which must hold
   // before the cluster's version is raised to it. Answers as Members::RaiseFloor.
   virtual absl::Status RefuseOlder(Release release) = 0;

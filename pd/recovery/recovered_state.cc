@@ -10,6 +10,7 @@
 #include "common/base/check.h"
 #include "common/base/coding.h"
 #include "common/base/history_keyspace.h"
+#include "common/base/release.h"
 #include "common/base/status_macros.h"
 #include "pd/keyspace/keyspace_rules.h"
 #include "pd/member/last_state.h"
@@ -152,6 +153,10 @@ void SetCluster(const pdrecovery::v1::Order& order, Pairs& pairs) {
   cluster.set_cluster_id(order.cluster_id());
   if (cluster.created_at_ms() == 0) cluster.set_created_at_ms(order.recovered_at_ms());
   cluster.set_bootstrapped(true);
+  // The stores run, so this is no full stop: the leader raises it further once all of them allow
+  // it.
+  if (!IsSupported(cluster.cluster_version()))
+    cluster.set_cluster_version(kOldestClusterVersion.ToString());
   cluster.set_recovered_at_ms(order.recovered_at_ms());
   pdrecovery::v1::Limits limits = LimitsOf(cluster);
   Raise(limits, order.limits());

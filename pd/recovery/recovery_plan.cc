@@ -9,6 +9,7 @@
 #include "absl/strings/str_join.h"
 #include "common/base/bytes.h"
 #include "common/base/history_keyspace.h"
+#include "common/base/release.h"
 #include "pd/keyspace/keyspace_rules.h"
 #include "pd/meta/meta_keys.h"
 #include "pd/recovery/metadata_copy.h"
@@ -218,6 +219,9 @@ class Planner {
                             report.copy().cluster_id(), " (store ", report.store().id(), " at ",
                             report.store().address(), ")");
       }
+      const absl::Status release = CheckFloor(
+          absl::StrCat("store ", report.store().id(), " runs release"), report.store().git_hash());
+      if (!release.ok()) return std::string(release.message());
       if (age < kFreshReport && HadLeader(report)) {
         Refuse(
             absl::StrCat("store ", report.store().id(), " reached a leader of PD ",

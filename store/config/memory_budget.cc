@@ -39,7 +39,6 @@ std::string Size(uint64_t bytes) {
 std::vector<MemoryShare> MemorySharesOf(const StoreConfig& config) {
   return {{"storage.block-cache", config.storage.block_cache_bytes},
           {"storage.memtable", kMemtables * config.storage.memtable_bytes},
-          {"storage.log-memtable", kMemtables * config.storage.log_memtable_bytes},
           {"raft.entry-cache", config.raft.entry_cache_bytes},
           {"raft.max-queues", config.raft.max_queue_bytes},
           {"admission.max-bytes", config.admission.max_bytes},
@@ -52,9 +51,7 @@ absl::Status FitMemory(StoreConfig& config, uint64_t limit_bytes) {
     const uint64_t limit = limit_bytes == 0 ? kUnknownLimit : limit_bytes;
     budget = std::max(limit / kPartOfMachine / kMiB * kMiB, kMinBudget);
   }
-  // Large values fill a small one before their entries are truncated, and
-  // are written to tables of the log for nothing.
-  FillIn(config.storage.log_memtable_bytes, budget, 2, 3 * kMiB, 48 * kMiB);
+  FillIn(config.storage.log_memtable_bytes, budget, 2, 3 * kMiB, 8 * kMiB);
   FillIn(config.storage.block_cache_bytes, budget, 35, kMiB, 1024 * kGiB);
   FillIn(config.raft.entry_cache_bytes, budget, 8, kMiB, 256 * kMiB);
   FillIn(config.raft.max_queue_bytes, budget, 10, 8 * kMiB, 1 * kGiB);

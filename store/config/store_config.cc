@@ -9,8 +9,8 @@
 #include "common/env/process.h"
 #include "common/rpc/process.h"
 #include "store/config/cpu_budget.h"
+#include "store/config/log_budget.h"
 #include "store/config/memory_budget.h"
-#include "store/core_options.h"
 
 namespace flotilla::store {
 namespace {

@@ -19,8 +19,8 @@
 #include "common/config/option_set.h"
 #include "common/env/clock.h"
 #include "common/pdclient/waiter.h"
+#include "common/upgrade/running_servers.h"
 #include "flotilla/inspection.pb.h"
-#include "flotilla/membership.pb.h"
 #include "store/region/region_storage.h"
 
 namespace flotilla::store {
@@ -126,7 +126,7 @@ absl::Status CheckIdentity(const StoreIdentity& identity, const std::string& dir
   return absl::OkStatus();
 }
 
-// None: the stores do not answer in time, or are of a release that does not report it.
+// None: the stores do not answer in time.
 std::optional<ApiVersion> AskForKeyFormat(std::vector<metapb::Store> stores, rpc::EventLoop& loop,
                                           rpc::ChannelPool& pool) {
   using inspection::v1::GetLoadResponse;
@@ -144,8 +144,7 @@ std::optional<ApiVersion> AskForKeyFormat(std::vector<metapb::Store> stores, rpc
                                     "flotilla.inspection.v1.Inspection/GetLoad",
                                     inspection::v1::GetLoadRequest(), options, waiter.callback());
     const absl::StatusOr<GetLoadResponse> load = waiter.Wait();
-    if (load.ok() && load->key_format() != 0) return static_cast<ApiVersion>(load->key_format());
-    if (load.ok() || absl::IsUnimplemented(load.status())) break;
+    if (load.ok()) return static_cast<ApiVersion>(load->key_format());
   }
   LOG_WARN("no other store reports its key format, so api-version is not compared with theirs");
   return std::nullopt;
@@ -308,13 +307,9 @@ absl::StatusOr<std::unique_ptr<env::FileLock>> LockDataDir(env::FileSystem& file
   return lock;
 }
 
-Release AskClusterVersion(pdclient::PdClient& pd) {
-  pdclient::Waiter<membership::v1::GetMembersResponse> waiter;
-  pd.CallMethod<membership::v1::GetMembersRequest, membership::v1::GetMembersResponse>(
-      "flotilla.membership.v1.Membership/GetMembers", {}, waiter.callback());
-  const auto answer = waiter.Wait();
-  return answer.ok() ? Release::Parse(answer->cluster_version()).value_or(kRelease0_1)
-                     : kRelease0_1;
+absl::StatusOr<Release> AwaitClusterVersion(pdclient::PdClient& pd) {
+  return AskUntilAnswered<absl::StatusOr<Release>>(
+      "the cluster's version", [&pd](auto done) { done(upgrade::AskClusterVersion(pd)); });
 }
 
 absl::Status FetchRights(const RightsFollower& follower, pdclient::PdClient& pd) {

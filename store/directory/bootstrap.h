@@ -74,8 +74,8 @@ absl::StatusOr<StoreIdentity> EnsureIdentity(env::FileSystem& files, const std::
 absl::Status EnsureClusterBootstrapped(engine::KvEngine& engine, pdclient::PdClient& pd,
                                        const metapb::Store& self);
 
-// The cluster's version; 0.1.0, which allows nothing new, if PD does not tell it at the first try.
-Release AskClusterVersion(pdclient::PdClient& pd);
+// Retries until PD answers. FailedPrecondition, with the remedy: the version is below the floor.
+absl::StatusOr<Release> AwaitClusterVersion(pdclient::PdClient& pd);
 
 // Calls of PD that start-up depends on: retried until PD answers.
 absl::StatusOr<ClusterId> WaitForPd(pdclient::PdClient& pd);

@@ -147,10 +147,7 @@ void PdCopy::AwaitReport(env::Duration limit) {
 void PdCopy::Tick() {
   if (parts_.loop->stopping()) return;
   const env::Instant now = parts_.loop->clock().Now();
-  const auto is_recent = [now](const std::optional<env::Instant>& event) {
-    return event.has_value() && now - *event < 2 * kInterval;
-  };
-  const bool is_calm = is_recent(led_) || is_recent(unknown_);
+  const bool is_calm = led_.has_value() && now - *led_ < 2 * kInterval;
   const env::Duration interval = is_calm ? kInterval : kLeaderlessInterval;
   if (!asked_.has_value() || now - *asked_ >= interval) {
     asked_ = now;
@@ -199,9 +196,7 @@ void PdCopy::Ask(const std::string& address) {
 absl::Status PdCopy::RefreshFindings() {
   if (copy_.checksum() != 0) return absl::OkStatus();
   const env::Instant now = parts_.loop->clock().Now();
-  // PD of 0.1.0 does not read them, and cannot be recovered.
-  const bool are_needed = !unknown_.has_value() || now - *unknown_ >= 2 * kInterval;
-  if (!findings_.has_value() || (are_needed && now - found_ >= kFindingsAge)) {
+  if (!findings_.has_value() || now - found_ >= kFindingsAge) {
     ASSIGN_OR_RETURN(findings_, parts_.find());
     found_ = now;
   }
@@ -211,8 +206,6 @@ absl::Status PdCopy::RefreshFindings() {
 void PdCopy::OnAnswer(const std::string& address, const Answer& answer) {
   waiting_.erase(address);
   eager_.erase(address);
-  // A member of 0.1.0 may have a leader, and would never learn of a recovery.
-  if (absl::IsUnimplemented(answer.status())) led_ = unknown_ = parts_.loop->clock().Now();
   if (!answer.ok()) return;
   if (answer->is_leader()) {
     led_ = parts_.loop->clock().Now();

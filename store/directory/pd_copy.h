@@ -88,8 +88,6 @@ class PdCopy : public std::enable_shared_from_this<PdCopy> {
   std::optional<pdrecovery::v1::Findings> findings_;
   env::Instant found_;
   std::optional<env::Instant> led_;  // When a leader answered last.
-  // When a member last reported that its version does not support this.
-  std::optional<env::Instant> unknown_;
   std::optional<env::Instant> asked_;
   std::set<std::string> waiting_;  // Requests in flight.
   std::set<std::string> eager_;    // Members that asked for the pairs.

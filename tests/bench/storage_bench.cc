@@ -18,7 +18,6 @@
 #include "common/env/clock.h"
 #include "common/env/posix_file_system.h"
 #include "common/env/random.h"
-#include "common/raftlog/rocks_log_engine.h"
 #include "common/raftlog/segment_log_engine.h"
 
 namespace flotilla {
@@ -41,18 +40,10 @@ class BenchDir {
   std::string path_;
 };
 
-enum LogKind : int64_t { kRocks, kSegments };
-
-std::unique_ptr<raftlog::LogEngine> OpenLog(int64_t kind, env::FileSystem* files,
-                                            const std::string& path) {
-  if (kind == kSegments) {
-    raftlog::SegmentLogOptions options;
-    options.segment_bytes = 8 * kMiB;
-    return raftlog::SegmentLogEngine::Open(files, path, options).value();
-  }
-  raftlog::RocksLogOptions options;
-  options.memtable_bytes = 8 * kMiB;
-  return raftlog::RocksLogEngine::Open(path, options).value();
+std::unique_ptr<raftlog::LogEngine> OpenLog(env::FileSystem* files, const std::string& path) {
+  raftlog::SegmentLogOptions options;
+  options.segment_bytes = 8 * kMiB;
+  return raftlog::SegmentLogEngine::Open(files, path, options).value();
 }
 
 // What was written to the disk that `path` lies on, by all processes. The kernel's figure of a
@@ -67,13 +58,13 @@ uint64_t WrittenBytes(const std::string& path) {
   return sectors * 512;
 }
 
-// Arguments: engine, changes (groups) a write, bytes an entry. CPU is that of all threads.
+// Arguments: changes (groups) a write, bytes an entry. CPU is that of all threads.
 void BM_LogWrite(benchmark::State& state) {
-  const auto groups = static_cast<uint64_t>(state.range(1));
-  const auto bytes = static_cast<size_t>(state.range(2));
+  const auto groups = static_cast<uint64_t>(state.range(0));
+  const auto bytes = static_cast<size_t>(state.range(1));
   BenchDir dir;
   env::PosixFileSystem files;
-  const auto engine = OpenLog(state.range(0), &files, dir.db());
+  const auto engine = OpenLog(&files, dir.db());
   const env::SystemClock clock;
   Bytes data(std::string(kMiB / groups, 'x'));
   std::vector<double> micros;
@@ -107,23 +98,23 @@ void BM_LogWrite(benchmark::State& state) {
   std::sort(micros.begin(), micros.end());
   state.counters["p50_us"] = micros[micros.size() / 2];
   state.counters["p99_us"] = micros[micros.size() * 99 / 100];
-  state.SetItemsProcessed(state.iterations() * state.range(1));
+  state.SetItemsProcessed(state.iterations() * state.range(0));
 }
 BENCHMARK(BM_LogWrite)
-    ->ArgNames({"engine", "groups", "bytes"})
-    ->ArgsProduct({{kRocks, kSegments}, {1}, {128, 4096}})
-    ->ArgsProduct({{kRocks, kSegments}, {64}, {128, 1024}})
+    ->ArgNames({"groups", "bytes"})
+    ->ArgsProduct({{1}, {128, 4096}})
+    ->ArgsProduct({{64}, {128, 1024}})
     ->MeasureProcessCPUTime()
     ->UseRealTime();
 
-// Arguments: engine, groups, entries a group. Opens a log and loads all groups.
+// Arguments: groups, entries a group. Opens a log and loads all groups.
 void BM_LogOpen(benchmark::State& state) {
-  const auto groups = static_cast<uint64_t>(state.range(1));
+  const auto groups = static_cast<uint64_t>(state.range(0));
   BenchDir dir;
   env::PosixFileSystem files;
-  auto engine = OpenLog(state.range(0), &files, dir.db());
+  auto engine = OpenLog(&files, dir.db());
   const Bytes data(std::string(128, 'x'));
-  for (uint64_t index = 1; index <= static_cast<uint64_t>(state.range(2)); ++index) {
+  for (uint64_t index = 1; index <= static_cast<uint64_t>(state.range(1)); ++index) {
     raftlog::LogBatch batch;
     for (uint64_t group = 1; group <= groups; ++group) {
       raftlog::LogChange& change = batch.changes.emplace_back();
@@ -134,13 +125,13 @@ void BM_LogOpen(benchmark::State& state) {
   }
   for (auto _ : state) {
     engine.reset();
-    engine = OpenLog(state.range(0), &files, dir.db());
+    engine = OpenLog(&files, dir.db());
     CHECK_EQ(engine->LoadAll()->size(), groups);
   }
 }
 BENCHMARK(BM_LogOpen)
-    ->ArgNames({"engine", "groups", "entries"})
-    ->ArgsProduct({{kRocks, kSegments}, {1000}, {1000}})
+    ->ArgNames({"groups", "entries"})
+    ->ArgsProduct({{1000}, {1000}})
     ->Iterations(3)
     ->Unit(benchmark::kMillisecond)
     ->MeasureProcessCPUTime()

@@ -14,7 +14,6 @@
 #include "common/engine/rocks_kv_engine.h"
 #include "common/engine/rocks_options.h"
 #include "common/engine/rocks_status.h"
-#include "common/engine/rocks_table_format.h"
 #include "common/engine/rocks_verify.h"
 #include "common/env/posix_file_system.h"
 #include "tests/damage/damage.h"
@@ -113,24 +112,25 @@ class DataDamageTest : public ::testing::TestWithParam<bool> {
         "compact", engine_->db().CompactFiles(options, engine_->handle(cf), inputs, level));
   }
 
+  void SetTableOptions(const std::string& text) {
+    for (const ColumnFamily cf : kFamilies) {
+      CHECK(engine_->db()
+                .SetOptions(engine_->handle(cf), {{"block_based_table_factory", text}})
+                .ok());
+    }
+  }
+
   // Two levels with several tables of several blocks each, and level 0.
   void WriteSample() {
     CHECK_OK(Open());
     history_.insert(Dump(*engine_).value());
-    for (const ColumnFamily cf : kFamilies) {
-      CHECK(
-          engine_->db()
-              .SetOptions(engine_->handle(cf), {{"block_based_table_factory", "{block_size=256}"}})
-              .ok());
-    }
+    SetTableOptions("{block_size=256;format_version=5}");
     for (int round = 0; round < kSampleRounds; ++round) {
       WriteSampleRound(*engine_, round);
       CHECK_OK(engine_->Flush());
       history_.insert(Dump(*engine_).value());
       // The last level keeps format 5.
-      if (round == 1) {
-        CHECK_OK(engine::RaiseTableFormat(*engine_));
-      }
+      if (round == 1) SetTableOptions("{format_version=6}");
       if (round > 1) continue;
       for (const ColumnFamily cf : kFamilies) {
         CHECK_OK(Compact(cf, kLastLevel - round, cf == ColumnFamily::kDefault ? 700 : 300));

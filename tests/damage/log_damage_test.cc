@@ -7,9 +7,10 @@
 #include "common/base/check.h"
 #include "common/base/status_macros.h"
 #include "common/env/posix_file_system.h"
-#include "common/raftlog/rocks_log_engine.h"
 #include "common/raftlog/segment_log_engine.h"
+#include "tests/common/upgrade/old_log.h"
 #include "tests/damage/damage.h"
+#include "tests/memory/memory_log_engine.h"
 
 namespace flotilla::damage {
 namespace {
@@ -107,21 +108,26 @@ class LogDamageTest : public ::testing::Test {
 };
 
 TEST_F(LogDamageTest, ALogInRocksDbIsRightOrRefused) {
-  raftlog::RocksLogOptions options;
-  options.memtable_bytes = 256 * kKiB;
-  Write(*raftlog::RocksLogEngine::Open(dir_.path(), options).value(), 0, kLogWrites / 2);
-  // This start moves the first half to a table.
-  Write(*raftlog::RocksLogEngine::Open(dir_.path(), options).value(), kLogWrites / 2, kLogWrites);
-  StopCounter fail_stop;
-  options.fail_stop = &fail_stop;
-  options.env = &disk_;
-  // This engine is closed without a chance to run the jobs that were held back.
-  disk_.StopHoldingJobs();
-  TryAll([&]() -> Opened { return raftlog::RocksLogEngine::Open(dir_.path(), options); },
-         [](const Damage& damage) {
-           const bool is_gone = damage.harm == Harm::kMissing || damage.MayLoseEnd();
-           return is_gone && damage.file.ends_with(".log") ? kLogWrites / 2 : 0;
-         });
+  raftlog::MemoryLogEngine model;
+  Write(model, 0, kLogWrites);
+  // The second call moves the first half to a table.
+  for (const uint64_t first : {uint64_t{0}, kLogWrites / 2}) {
+    std::vector<raftlog::LogBatch> batches;
+    for (uint64_t i = 0; i < kLogWrites / 2; ++i) batches.push_back(LogWrite(first + i));
+    upgrade::WriteOldLog(dir_.path(), batches);
+  }
+  TryAll(
+      [&]() -> Opened {
+        ASSIGN_OR_RETURN(const auto old, upgrade::RocksLog::Open(dir_.path(), &disk_));
+        auto copy = std::make_unique<raftlog::MemoryLogEngine>();
+        RETURN_IF_ERROR(old.Read(
+            [&copy](const raftlog::LogChange& change) { return copy->Write({{change}}); }));
+        return copy;
+      },
+      [](const Damage& damage) {
+        const bool is_gone = damage.harm == Harm::kMissing || damage.MayLoseEnd();
+        return is_gone && damage.file.ends_with(".log") ? kLogWrites / 2 : 0;
+      });
 }
 
 TEST_F(LogDamageTest, ALogInSegmentsIsRightOrRefused) { TrySegments(nullptr); }

@@ -8,40 +8,38 @@
 #include "common/multiraft/command_frame.h"
 #include "common/raft/conf_change.h"
 #include "common/raft/membership.h"
-#include "common/raftlog/log_format.h"
 #include "common/raftlog/segment_format.h"
+#include "tests/common/upgrade/old_log.h"
 #include "tests/fuzz/fuzz_input.h"
 #include "tests/fuzz/fuzz_target.h"
 
 namespace flotilla::fuzz {
 namespace {
 
+// A row of a log in RocksDB. If it is accepted, its key is one that a writer makes.
 void ReadRow(std::string_view key, std::string_view value) {
-  raftlog::ParseKey(key).status().IgnoreError();
-  raftlog::ParseEntry(key, value).status().IgnoreError();
-  raftlog::ParseEntryTerm(key, value).status().IgnoreError();
-  raftlog::ParseHardState(key, value).status().IgnoreError();
-  raftlog::ParseTruncated(key, value).status().IgnoreError();
-  raftlog::ParseRecord(key, value).status().IgnoreError();
+  const auto change = upgrade::ParseRow(key, value);
+  if (change.ok() && !change->empty()) CHECK(upgrade::RowsOf(*change).front().first == key);
 }
 
-// Checksummed as if the engine had written it: the parsers behind the checksum get the bytes too.
-void ReadChecksummedRow(std::string_view data) {
-  const std::string key = raftlog::RecordKey(RegionId(3), "name");
-  const std::string value = raftlog::RecordValue(key, data);
-  const auto record = raftlog::ParseRecord(key, value);
-  CHECK_OK(record.status());
-  CHECK(*record == data);
-  ReadRow(key, value);
+void ReadWrittenRow(raftlog::LogChange written) {
+  written.region_id = RegionId(3);
+  const upgrade::Rows rows = upgrade::RowsOf(written);
+  const auto read = upgrade::ParseRow(rows[0].first, rows[0].second);
+  CHECK_OK(read.status());
+  CHECK(read->records == written.records && read->entries == written.entries);
+}
+
+void ReadRecord(std::string_view data) {
+  raftlog::LogChange written;
+  written.records.emplace_back("name", data);
+  ReadWrittenRow(written);
 }
 
 void ReadEntry(std::string_view data) {
-  const raft::Entry entry{Term(4), Index(5), raft::EntryType::kConfChange, Bytes(data)};
-  const std::string key = raftlog::EntryKey(RegionId(3), entry.index);
-  const std::string value = raftlog::EntryPrefix(key, entry).append(data);
-  const auto read = raftlog::ParseEntry(key, value);
-  CHECK_OK(read.status());
-  CHECK(*read == entry);
+  raftlog::LogChange written;
+  written.entries = {{Term(4), Index(5), raft::EntryType::kConfChange, Bytes(data)}};
+  ReadWrittenRow(written);
 }
 
 // A frame of a segment with `damage` XORed over it is not found, or is as it was written but for
@@ -122,7 +120,7 @@ class LogRecordTarget final : public FuzzTarget {
         return ReadRow(key, in.Rest());
       }
       case 1:
-        return ReadChecksummedRow(in.Rest());
+        return ReadRecord(in.Rest());
       case 2:
         return ReadEntry(in.Rest());
       case 3:
@@ -139,11 +137,12 @@ class LogRecordTarget final : public FuzzTarget {
   }
 
   std::vector<std::string> Seeds() const override {
-    const RegionId region(3);
-    const std::string hard_state = raftlog::HardStateKey(region);
-    const std::string truncated = raftlog::TruncatedKey(region);
-    const std::string entry_key = raftlog::EntryKey(region, Index(5));
-    const raft::Entry entry{Term(4), Index(5), raft::EntryType::kNormal, Bytes("x")};
+    raftlog::LogChange written;
+    written.region_id = RegionId(3);
+    written.hard_state = raft::HardState{Term(4), PeerId(2), Index(5)};
+    written.reset_to = raft::EntryId{Term(3), Index(4)};
+    written.entries = {{Term(4), Index(5), raft::EntryType::kNormal, Bytes("x")}};
+    const upgrade::Rows rows = upgrade::RowsOf(written);
     multiraft::CommandFrameBuilder frame;
     frame.Add("one");
     frame.Add("");
@@ -152,9 +151,9 @@ class LogRecordTarget final : public FuzzTarget {
     change.steps = {{raft::ConfChangeStep::Type::kAddLearner, PeerId(4)},
                     {raft::ConfChangeStep::Type::kRemove, PeerId(2)}};
     change.context = Bytes("context");
-    return {Row(hard_state, raftlog::HardStateValue(hard_state, {Term(4), PeerId(2), Index(5)})),
-            Row(truncated, raftlog::TruncatedValue(truncated, {Term(3), Index(4)})),
-            Row(entry_key, raftlog::EntryPrefix(entry_key, entry) + "x"),
+    return {Row(rows[0]),
+            Row(rows[1]),
+            Row(rows[2]),
             "\1record",
             "\2entry",
             "\6\3abc",
@@ -164,8 +163,8 @@ class LogRecordTarget final : public FuzzTarget {
   }
 
  private:
-  static std::string Row(std::string_view key, std::string_view value) {
-    return std::string(1, '\0').append(AsPiece(key)).append(value);
+  static std::string Row(const upgrade::Rows::value_type& row) {
+    return std::string(1, '\0').append(AsPiece(row.first)).append(row.second);
   }
 };
 

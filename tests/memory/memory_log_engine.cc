@@ -32,7 +32,7 @@ absl::Status MemoryLogEngine::Write(const LogBatch& batch) {
   unflushed_bytes_ += batch.ByteSize();
   if (unflushed_bytes_ >= flush_at_bytes_) {
     unflushed_bytes_ = 0;
-    if (preparation_) preparation_([] {});
+    if (preparation_) preparation_();
   }
   return absl::OkStatus();
 }

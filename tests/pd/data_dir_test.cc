@@ -74,15 +74,15 @@ TEST(DataDirTest, OlderReleasesAreRefusedOnceTheClustersVersionIsRaised) {
   {
     const auto dir = DataDir::Open(files, "data", members);
     ASSERT_TRUE(dir.ok()) << dir.status();
-    ASSERT_TRUE((*dir)->Require(files, kRelease0_1).ok());
-    EXPECT_EQ(identity(), "format 1\nmember a\nof a,b,c\n") << "0.1.0 may still be started";
-    ASSERT_TRUE((*dir)->Require(files, kRelease0_2).ok());
+    EXPECT_EQ((*dir)->required(), std::nullopt);
+    ASSERT_TRUE((*dir)->Require(files, Release(0, 2, 0)).ok());
     EXPECT_EQ(identity(), "format 1\nmember a of release 0.2.0 or later\nof a,b,c\n");
   }
   {
     const auto again = DataDir::Open(files, "data", members);
     ASSERT_TRUE(again.ok()) << again.status();
     EXPECT_TRUE((*again)->CheckFounders(members).ok());
+    EXPECT_EQ((*again)->required(), Release(0, 2, 0));
     ASSERT_TRUE((*again)->Require(files, Release(99, 0, 0)).ok());
   }
   const absl::Status refused = DataDir::Open(files, "data", members).status();

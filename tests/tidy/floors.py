@@ -14,8 +14,9 @@ FLOORS = [
     ("common/rpc", 5),
     ("common/diagnostics", 6),
     ("common/encryption", 6), ("common/multiraft", 6), ("common/pdclient", 6), ("common/transport", 6),
-    ("store", 7), ("pd", 7), ("client", 7),
-    ("tests", 8),
+    ("common/upgrade", 7),
+    ("store", 8), ("pd", 8), ("client", 8),
+    ("tests", 9),
 ]
 FLOOR_OF = dict(FLOORS)
 

@@ -1,4 +1,4 @@
-"""Errors and features have names: the product neither searches messages nor compares releases."""
+"""Errors and versions have names: the product searches no messages, and names old releases only in listed places."""
 import re
 from collections.abc import Iterator
 
@@ -25,9 +25,11 @@ GETTER = (r"(?:message|error_message|abort|retryable|error|other_error|reason|wh
 VARIABLE = r"(?:\w+_)?(?:message|error|refusal)_?"
 SEARCH = r"r?find|starts_with|ends_with|contains|compare|startsWith|endsWith|includes|indexOf|match|search"
 SEARCHER = r"(?:StrContains|StartsWith|EndsWith|regex_)\w*|Consume(?:Pre|Suf)fix|(?:Partial|Full)Match|strstr|test|exec"
-RELEASE = re.compile(r"\bkRelease(?!0_1\b)\d+_\d+\b|(?:[<>]=?|[=!]=)\s*kRelease0_1\b|\bkRelease0_1\s*[<>=!]"
-                     r"|\bRelease(?:\s+\w+)?\s*[({]\s*\d|\bRelease::Parse\(\s*\""
-                     r"|\bfeatures::\w+\.release\b|(?i:version|release)\w*(?:\(\))?\.ToString\(\)\s*[=!<>]=?\s*\"")
+RELEASES = "common/base/release.h"
+UPGRADE = "common/upgrade/upgrade.h"
+RELEASE = re.compile(r"\bRelease(?:\s+\w+)?\s*[({]\s*\d|\bRelease::Parse\(\s*\""
+                     r"|(?i:version|release)\w*(?:\(\))?\.ToString\(\)\s*[=!<>]=?\s*\"")
+RELEASE_IN_TEXT = re.compile(r"(?<![\w.])0\.([1-9]\d*)\.0(?!\.?\d)")
 
 
 def searches(code: str, aliases: list[str]) -> Iterator[int]:
@@ -71,11 +73,17 @@ def check_literals(tree: Tree, path: str, names: set[str]) -> Iterator[Problem]:
 
 
 def check_releases(tree: Tree, path: str) -> Iterator[Problem]:
-    code = tree.code(path)
+    header = tree.text(UPGRADE) if UPGRADE in tree.paths else ""
+    if path == RELEASES or path.startswith("common/upgrade/") or path in header:
+        return
+    floor = re.search(r"kOldestClusterVersion\{0, (\d+)", tree.text(RELEASES)) if RELEASES in tree.paths else None
+    code, text = tree.code(path), tree.text(path)
     lines = [code.count("\n", 0, match.start()) + 1 for match in RELEASE.finditer(code)]
-    if lines and path != tables.FEATURES:
+    lines += [text.count("\n", 0, match.start()) + 1 for match in RELEASE_IN_TEXT.finditer(text)
+              if floor and int(match[1]) < int(floor[1])]
+    if lines:
         yield Problem("ban", path, "bare-release", len(lines), f"line {', '.join(map(str, lines))}: naming a release is banned:"
-                      f" add a feature to {tables.FEATURES}, and ask Has or Check", lines[0])
+                      f" compare with a constant of {RELEASES}, or list the file in {UPGRADE}", lines[0])
 
 
 def check(tree: Tree) -> Iterator[Problem]:

@@ -1,24 +1,20 @@
 #!/usr/bin/env python3
-"""Writes the manual's tables of errors and its list of features from the tables in the code.
+"""Writes the manual's tables of errors from the table in the code.
 
 A generated part of a page lies between `<!-- NAME: begin -->` and `<!-- NAME: end -->`. tidy.py fails while one is stale.
 """
 import json
 import pathlib
 import re
-import textwrap
 from collections.abc import Iterator
 
 from source import Problem, Tree
 
 ERRORS = "common/errors/error_table.inc"
-FEATURES = "common/base/release.h"
 ERRORS_PAGE = "docs/reference/errors.md"
-FEATURES_PAGE = "docs/operating/operations.md"
 COMMAND = "tests/tidy/tables.py"
 
 ARGUMENT = re.compile(r'"(?:\\.|[^"\\])*"|\w+')
-FEATURE = re.compile(r'\bFeature k\w+\{\s*kRelease(\d+)_(\d+),\s*"([^"]+)"\}')
 
 
 def rows(tree: Tree, macro: str) -> list[list[str]]:
@@ -49,29 +45,17 @@ def error_parts(tree: Tree) -> dict[str, str]:
     }
 
 
-def feature_parts(tree: Tree) -> dict[str, str]:
-    releases: dict[tuple[int, int], list[str]] = {}
-    features = FEATURE.findall(tree.text(FEATURES))
-    if len(features) != len(re.findall(r"\bFeature k", tree.code(FEATURES))):
-        raise ValueError(f'{FEATURES}: write each feature as Feature kName{{kReleaseX_Y, "description"}}')
-    for major, minor, description in features:
-        releases.setdefault((int(major), int(minor)), []).append(description)
-    items = (f"- **{major}.{minor}.0**: {', '.join(names)}." for (major, minor), names in sorted(releases.items()))
-    return {"features": "".join(textwrap.fill(item, 120, subsequent_indent="  ") + "\n" for item in items)}
-
-
 def pages(tree: Tree) -> Iterator[tuple[str, str]]:
     """Each page with a generated part, and the text that it should have."""
-    for source, page, parts_of in (ERRORS, ERRORS_PAGE, error_parts), (FEATURES, FEATURES_PAGE, feature_parts):
-        if source not in tree.paths:
-            continue
-        text = tree.text(page)
-        for name, part in parts_of(tree).items():
-            begin, end = f"<!-- {name}: begin -->\n", f"<!-- {name}: end -->\n"
-            if begin not in text or end not in text:
-                raise ValueError(f"{page} lacks {begin.strip()} or {end.strip()}")
-            text = text[:text.index(begin)] + begin + "\n" + part + "\n" + text[text.index(end):]
-        yield page, text
+    if ERRORS not in tree.paths:
+        return
+    text = tree.text(ERRORS_PAGE)
+    for name, part in error_parts(tree).items():
+        begin, end = f"<!-- {name}: begin -->\n", f"<!-- {name}: end -->\n"
+        if begin not in text or end not in text:
+            raise ValueError(f"{ERRORS_PAGE} lacks {begin.strip()} or {end.strip()}")
+        text = text[:text.index(begin)] + begin + "\n" + part + "\n" + text[text.index(end):]
+    yield ERRORS_PAGE, text
 
 
 def check(tree: Tree) -> Iterator[Problem]:

@@ -207,29 +207,31 @@ class NamesTest(TreeCase):
             self.assertEqual([], self.check(code), code)
 
     def test_releases_are_not_compared(self):
-        for code in ("version >= kRelease0_2;", "Allows(kRelease1_0);", "if (version > kRelease0_1) {}",
-                     "return version == kRelease0_1;", "version < Release(0, 4, 0)", "constexpr Release kNew{0, 4, 0};",
-                     'version < Release::Parse("0.4.0")', "version >= features::kFeeds.release",
+        for code in ("version < Release(0, 4, 0)", "constexpr Release kNew{0, 4, 0};", 'version < Release::Parse("0.4.0")',
                      'version.ToString() == "0.3.0"'):
             self.assertEqual(["bare-release"], self.check(code), code)
-            self.assertEqual([], self.check(code, tables.FEATURES))
-        for code in ("version.Has(features::kFeeds)", "Release floor = kRelease0_1;", "Parse(text).value_or(kRelease0_1)",
-                     "std::atomic<Release> version{kRelease0_1};", "fd.Release();"):
+            self.assertEqual([], self.check(code, names.RELEASES))
+        for code in ("version >= kNewestClusterVersion", "Release floor = kOldestClusterVersion;", "fd.Release();"):
             self.assertEqual([], self.check(code), code)
+
+    def test_only_listed_files_name_a_release_below_the_floor(self):
+        tree = self.tree_of({
+            names.RELEASES: "Release kOldestClusterVersion{0, 5, 0};", names.UPGRADE: "// pd/listed.cc",
+            "pd/listed.cc": "// As 0.4.0 wrote it.", "pd/other.cc": "// As 0.4.0 wrote it.",
+            "pd/current.cc": "// 0.5.0 at 10.0.1.0 and 0.1.0.7"})
+        self.assertEqual(["pd/other.cc"], [problem.path for problem in names.check(tree)])
 
 
 class TablesTest(TreeCase):
     FILES = {
         tables.ERRORS: ERROR_TABLE,
-        tables.FEATURES: 'Feature kC{kRelease0_10, "c"};\nFeature kA{kRelease0_2, "a"};\nFeature kB{kRelease0_2,\n "b"};\n',
         tables.ERRORS_PAGE: "".join(f"<!-- {name}: begin -->\nold\n<!-- {name}: end -->\nprose\n"
                                     for name in ("region errors", "named errors", "phrases")),
-        tables.FEATURES_PAGE: "<!-- features: begin -->\n<!-- features: end -->\n",
     }
 
     def test_a_stale_page_names_the_command_that_mends_it(self):
         problems = list(tables.check(self.tree_of(self.FILES)))
-        self.assertEqual([tables.ERRORS_PAGE, tables.FEATURES_PAGE], [p.path for p in problems])
+        self.assertEqual([tables.ERRORS_PAGE], [p.path for p in problems])
         self.assertIn("run tests/tidy/tables.py", problems[0].text)
         tables.write(Tree(self.root))
         self.assertEqual([], list(tables.check(Tree(self.root))))
@@ -240,12 +242,10 @@ class TablesTest(TreeCase):
                     "| `no leader`, `not leader` | it does not lead |"):
             self.assertIn(row, pages[tables.ERRORS_PAGE])
         self.assertEqual((3, 0), (pages[tables.ERRORS_PAGE].count("prose"), pages[tables.ERRORS_PAGE].count("old")))
-        self.assertIn("- **0.2.0**: a, b.\n- **0.10.0**: c.\n", pages[tables.FEATURES_PAGE])
 
     def test_nothing_is_left_out_silently(self):
-        for change in {tables.FEATURES_PAGE: "no marks"}, {tables.FEATURES: "Feature kA{Release(0, 2, 0), kText};"}:
-            with self.assertRaises(ValueError):
-                list(tables.pages(self.tree_of(self.FILES | change)))
+        with self.assertRaises(ValueError):
+            list(tables.pages(self.tree_of(self.FILES | {tables.ERRORS_PAGE: "no marks"})))
 
 
 class SizesTest(TreeCase):

@@ -37,7 +37,7 @@ class KeeperTest : public ::testing::Test, private env::Scheduler, private env::
   void Restart() {
     Close();
     keys_ = KeyStore::Open(options_, &disk_, dir_).value();
-    CHECK_OK(keys_->MaybeBeginInNewDirectory(clock_.WallMillis()));
+    CHECK_OK(keys_->MaybeBegin(clock_.WallMillis()));
     engine::RocksKvOptions data;
     data.compression = data.bottommost_compression = "none";
     data.keys = keys_->keyring();
@@ -45,9 +45,7 @@ class KeeperTest : public ::testing::Test, private env::Scheduler, private env::
     raftlog::SegmentLogOptions log;
     log.keys = keys_->keyring();
     log_ = raftlog::SegmentLogEngine::Open(&disk_, dir_ + "/log", log).value();
-    keeper_.emplace(
-        keys_.get(), Retirer::Parts{engine_.get(), log_.get(), &clock_},
-        [this] { return is_allowed_; }, &metrics_);
+    keeper_.emplace(keys_.get(), Retirer::Parts{engine_.get(), log_.get(), &clock_}, &metrics_);
     keeper_->AddStages(*this);
   }
   void RestartWithKey() {
@@ -119,7 +117,6 @@ class KeeperTest : public ::testing::Test, private env::Scheduler, private env::
   env::ManualClock clock_;
   metrics::Registry metrics_;
   config::Encryption options_;
-  bool is_allowed_ = true;
   std::unique_ptr<KeyStore> keys_;
 
  private:
@@ -149,11 +146,7 @@ TEST_F(KeeperTest, PlainDataAreEncryptedOnceThatIsAllowedAndDecryptedAgain) {
   EXPECT_THAT(FilesWithMarkers(), Contains(::testing::StartsWith("MANIFEST")));
   EXPECT_TRUE(absl::IsFailedPrecondition(Change(Request::ROTATE)));
 
-  is_allowed_ = false;
   RestartWithKey();
-  EXPECT_THAT(Change(Request::RETIRE).ToString(), ::testing::HasSubstr("0.4.0"));
-  EXPECT_EQ(Status().state(), v1::Status::WAITING);
-  is_allowed_ = true;
   Step();
   EXPECT_GT(Status().plain_bytes(), 300'000U);
   Retire();

@@ -30,7 +30,7 @@ class KeyStoreTest : public ::testing::Test {
   absl::StatusOr<std::unique_ptr<KeyStore>> Open() { return KeyStore::Open(options_, &disk_, "d"); }
   void WriteSecret() {
     const auto keys = Open().value();
-    CHECK_OK(keys->MaybeBeginInNewDirectory(0));
+    CHECK_OK(keys->MaybeBegin(0));
     CHECK_OK(disk_.CreateDir("d/data"));
     CHECK_OK(env::WriteFileAtomically(keys->files(), "d/data/MANIFEST-1", "secret"));
   }
@@ -42,14 +42,6 @@ class KeyStoreTest : public ::testing::Test {
   env::MemoryFileSystem disk_;
   config::Encryption options_;
 };
-
-TEST_F(KeyStoreTest, AnExistingDirectoryDoesNotBeginByItself) {
-  CHECK_OK(disk_.CreateDir("d/data"));
-  const auto keys = Open().value();
-  CHECK_OK(keys->MaybeBeginInNewDirectory(0));
-  EXPECT_FALSE(keys->encrypts());
-  EXPECT_FALSE(disk_.Exists("d/KEYS"));
-}
 
 TEST_F(KeyStoreTest, AWrongOrMissingKeyIsRefusedAndIsNoDamage) {
   WriteSecret();

@@ -10,7 +10,6 @@
 
 #include "common/engine/rocks_kv_engine.h"
 #include "common/engine/rocks_options.h"
-#include "common/raftlog/rocks_log_engine.h"
 
 namespace flotilla::engine {
 namespace {
@@ -66,13 +65,6 @@ TEST_F(RocksDirectoryTest, TheDataEnginesDirectoryOutlivesALossOfPower) {
   RocksKvOptions options;
   options.env = &env_;
   ASSERT_TRUE(RocksKvEngine::Open(parent_ + "/data", options).ok());
-  EXPECT_TRUE(env_.HasSynced(parent_));
-}
-
-TEST_F(RocksDirectoryTest, TheLogEnginesDirectoryOutlivesALossOfPower) {
-  raftlog::RocksLogOptions options;
-  options.env = &env_;
-  ASSERT_TRUE(raftlog::RocksLogEngine::Open(parent_ + "/log", options).ok());
   EXPECT_TRUE(env_.HasSynced(parent_));
 }
 

@@ -1,5 +1,4 @@
-#include "common/engine/rocks_table_format.h"
-
+// The format and the options of new tables.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <rocksdb/db.h>
@@ -12,6 +11,7 @@
 #include <vector>
 
 #include "common/base/check.h"
+#include "common/engine/options_updater.h"
 #include "common/engine/rocks_kv_engine.h"
 #include "common/engine/rocks_options.h"
 #include "common/engine/rocks_verify.h"
@@ -80,28 +80,22 @@ class RocksTableFormatTest : public ::testing::Test {
   std::unique_ptr<RocksKvEngine> engine_;
 };
 
-TEST_F(RocksTableFormatTest, Format6IsWrittenOnceItIsAllowedAndAfterARestart) {
-  env::ManualClock clock;
-  bool is_allowed = false;
-  OptionsUpdater updater(engine_.get(), &clock, nullptr, [&] { return is_allowed; });
-  EXPECT_FALSE(updater.RunOnce());
-  EXPECT_EQ(FormatOf(PathOf(FlushTable())), 5);
-  EXPECT_EQ(FormatOf(Export()), 5);
-
-  is_allowed = true;
-  clock.Advance(std::chrono::seconds(1));
-  updater.RunOnce();
-  for (const bool restarts : {false, true}) {
-    if (restarts) Open();
-    for (int cf = 0; cf < kColumnFamilyCount; ++cf) {
-      const DataFile table = FlushTable(static_cast<ColumnFamily>(cf));
-      EXPECT_EQ(FormatOf(PathOf(table)), 6);
-      EXPECT_EQ(Scrub(table), absl::OkStatus());
-    }
-    EXPECT_EQ(FormatOf(Export()), 6);
+TEST_F(RocksTableFormatTest, Format6IsWrittenAndExported) {
+  for (int cf = 0; cf < kColumnFamilyCount; ++cf) {
+    const DataFile table = FlushTable(static_cast<ColumnFamily>(cf));
+    EXPECT_EQ(FormatOf(PathOf(table)), 6);
+    EXPECT_EQ(Scrub(table), absl::OkStatus());
   }
-  // It must not raise the format again.
-  OptionsUpdater(engine_.get(), &clock, nullptr, nullptr).RunOnce();
+  EXPECT_EQ(FormatOf(Export()), 6);
+}
+
+TEST_F(RocksTableFormatTest, Format5IsRead) {
+  ASSERT_TRUE(engine_->db().SetOptions({{"block_based_table_factory", "{format_version=5}"}}).ok());
+  const DataFile table = FlushTable();
+  ASSERT_EQ(FormatOf(PathOf(table)), 5);
+  Open();
+  EXPECT_EQ(engine_->Get(ColumnFamily::kDefault, "a").value(), std::string(20'000, 'a'));
+  EXPECT_EQ(Scrub(table), absl::OkStatus());
 }
 
 TEST_F(RocksTableFormatTest, TablesGetPartitionsOnceTheDataAreLarge) {
@@ -117,8 +111,7 @@ TEST_F(RocksTableFormatTest, TablesGetPartitionsOnceTheDataAreLarge) {
   };
   FlushTable();
   env::ManualClock clock;
-  OptionsUpdater updater(
-      engine_.get(), &clock, nullptr, [] { return false; }, engine_->DiskBytes());
+  OptionsUpdater updater(engine_.get(), &clock, engine_->DiskBytes());
   for (const int expected : {0, 1}) {
     clock.Advance(std::chrono::seconds(1));
     updater.RunOnce();
@@ -128,7 +121,6 @@ TEST_F(RocksTableFormatTest, TablesGetPartitionsOnceTheDataAreLarge) {
 }
 
 TEST_F(RocksTableFormatTest, AnOlderReleaseIsRefusedWithTheRemedy) {
-  CHECK_OK(RaiseTableFormat(*engine_));
   engine_.reset();
   std::vector<rocksdb::ColumnFamilyDescriptor> families;
   for (const char* name : {"default", "lock", "write", "meta"}) {
@@ -140,15 +132,7 @@ TEST_F(RocksTableFormatTest, AnOlderReleaseIsRefusedWithTheRemedy) {
               testing::HasSubstr("start release 0.4.0 or later"));
 }
 
-TEST_F(RocksTableFormatTest, Format5MissesABlockFromTheWrongAddress) {
-  const DataFile table = FlushTable();
-  MisplaceBlock(table);
-  EXPECT_EQ(engine_->Get(ColumnFamily::kDefault, "a").value(), std::nullopt);
-  EXPECT_EQ(Scrub(table), absl::OkStatus());
-}
-
 TEST_F(RocksTableFormatTest, Format6DetectsABlockFromTheWrongAddress) {
-  CHECK_OK(RaiseTableFormat(*engine_));
   const DataFile table = FlushTable();
   MisplaceBlock(table);
   EXPECT_EQ(engine_->Get(ColumnFamily::kDefault, "a").status().code(), absl::StatusCode::kDataLoss);

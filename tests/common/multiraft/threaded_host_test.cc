@@ -14,7 +14,7 @@
 #include "common/engine/rocks_options.h"
 #include "common/env/posix_file_system.h"
 #include "common/env/thread_scheduler.h"
-#include "common/raftlog/rocks_log_engine.h"
+#include "common/raftlog/segment_log_engine.h"
 #include "tests/support/await.h"
 #include "tests/support/fault_network.h"
 #include "tests/support/kv_store.h"
@@ -76,7 +76,7 @@ class ThreadedHostTest : public ::testing::Test {
     auto kv = engine::RocksKvEngine::Open(dir + "/kv", {});
     CHECK_OK(kv.status());
     node.kv_engine = *std::move(kv);
-    auto log = raftlog::RocksLogEngine::Open(dir + "/raft", {});
+    auto log = raftlog::SegmentLogEngine::Open(&files_, dir + "/raft", {});
     CHECK_OK(log.status());
     node.log_engine = *std::move(log);
     if (is_new) {
@@ -150,7 +150,7 @@ class ThreadedHostTest : public ::testing::Test {
   struct Node {
     bool opened = false;
     std::unique_ptr<engine::RocksKvEngine> kv_engine;
-    std::unique_ptr<raftlog::RocksLogEngine> log_engine;
+    std::unique_ptr<raftlog::SegmentLogEngine> log_engine;
     std::unique_ptr<env::ThreadScheduler> scheduler;
     std::unique_ptr<KvStore> store;
   };

@@ -1,4 +1,4 @@
-// What every log engine does: the same tests on RocksDB, on segments and on the twin in memory.
+// What every log engine does: the same tests on segments and on the twin in memory.
 #include "common/raftlog/log_engine.h"
 
 #include <gmock/gmock.h>
@@ -29,10 +29,9 @@ class LogEngineTest : public ::testing::TestWithParam<const char*> {
     std::string test = ::testing::UnitTest::GetInstance()->current_test_info()->name();
     test.resize(test.find('/'));
     const std::string kind = GetParam();
-    subject_ = kind == "Memory"      ? NewMemoryLogEngineUnderTest()
-               : kind == "Segments"  ? NewSegmentLogEngineUnderTest(test)
-               : kind == "Encrypted" ? NewSegmentLogEngineUnderTest(test + kind, /*encrypts=*/true)
-                                     : NewRocksLogEngineUnderTest(test);
+    subject_ = kind == "Memory"     ? NewMemoryLogEngineUnderTest()
+               : kind == "Segments" ? NewSegmentLogEngineUnderTest(test)
+                                    : NewSegmentLogEngineUnderTest(test + kind, /*encrypts=*/true);
   }
 
   LogEngine& engine() { return subject_->engine(); }
@@ -351,8 +350,7 @@ TEST_P(LogEngineTest, AgreesWithAPlainModel) {
   }
 }
 
-INSTANTIATE_TEST_SUITE_P(All, LogEngineTest,
-                         ::testing::Values("Memory", "Rocks", "Segments", "Encrypted"),
+INSTANTIATE_TEST_SUITE_P(All, LogEngineTest, ::testing::Values("Memory", "Segments", "Encrypted"),
                          [](const auto& kind) { return std::string(kind.param); });
 
 TEST(MemoryLogEngineTest, ThePositionIsOfWhatIsDurable) {

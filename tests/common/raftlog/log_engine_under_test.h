@@ -7,7 +7,6 @@
 #include <vector>
 
 #include "common/raftlog/log_engine.h"
-#include "common/raftlog/rocks_log_engine.h"
 
 namespace flotilla::raftlog {
 
@@ -25,8 +24,6 @@ class LogEngineUnderTest {
 
 std::unique_ptr<LogEngineUnderTest> NewMemoryLogEngineUnderTest();
 // In a new directory.
-std::unique_ptr<LogEngineUnderTest> NewRocksLogEngineUnderTest(const std::string& name,
-                                                               const RocksLogOptions& options = {});
 std::unique_ptr<LogEngineUnderTest> NewSegmentLogEngineUnderTest(const std::string& name,
                                                                  bool encrypts = false);
 

@@ -401,10 +401,7 @@ TEST_F(SegmentLogEngineTest, AnEmptyLogOutlivesACompactionThatFails) {
 TEST_F(SegmentLogEngineTest, AFullSegmentHasTheDataFlushedUntilNobodyAsksForIt) {
   auto engine = Open().value();
   std::atomic<int> flushes{0};
-  engine->SetFlushPreparation([&flushes](absl::AnyInvocable<void() &&> done) {
-    ++flushes;
-    std::move(done)();
-  });
+  engine->SetFlushPreparation([&flushes] { ++flushes; });
   uint64_t last = 0;
   EXPECT_TRUE(Await(std::chrono::minutes(1), [&] {
     ++last;

@@ -121,23 +121,17 @@ TEST_F(MembersTest, ThereIsALimit) {
   EXPECT_THAT(std::string(full.message()), HasSubstr("PD has 7 members"));
 }
 
-TEST_F(MembersTest, NewCommandsWaitUntilAllMembersKnowThem) {
-  EXPECT_TRUE(members_.AllKnow(kCommandLevel));
-  EXPECT_FALSE(members_.AllKnow(kCommandLevel + 1));
-  ASSERT_TRUE(store_.Apply(MakeAddition(kB)).ok());
-  EXPECT_FALSE(members_.AllKnow(kCommandLevel)) << "a learner applies them too";
-  Member upgraded = kB;
-  upgraded.version = "9.9.9";
-  upgraded.command_level = kCommandLevel;
-  members_.Learn(upgraded);
-  EXPECT_TRUE(members_.AllKnow(kCommandLevel));
-  // What it reported is written down, for leaders that do not hear of it.
-  EXPECT_THAT(members_.NotWrittenDown(), testing::Contains(upgraded));
-  ASSERT_TRUE(Put(upgraded).ok());
-  const Members restarted(MemberList({kA}, "a"), &store_.engine());
-  EXPECT_TRUE(restarted.AllKnow(kCommandLevel));
-  members_.Learn(kB);
-  EXPECT_FALSE(members_.AllKnow(kCommandLevel)) << "it runs the old version again";
+TEST_F(MembersTest, AMemberIsCurrentIfItReportsAReleaseThatTheOwnFloorAllows) {
+  EXPECT_FALSE(members_.IsCurrent(kB.id));
+  Member other = kB;
+  for (const auto& [release, is_current] :
+       {std::pair("", false), {"0.4.0", false}, {"0.5.0", true}}) {
+    other.version = release;
+    members_.Learn(other);
+    EXPECT_EQ(members_.IsCurrent(kB.id), is_current) << release;
+  }
+  members_.OnFloor(kA.id, kNewestClusterVersion);
+  EXPECT_FALSE(members_.IsCurrent(kB.id));
 }
 
 TEST_F(MembersTest, WhatMembersSayThemselvesIsWrittenDown) {

@@ -86,6 +86,7 @@ class RecoveryPlanTest : public ::testing::Test {
     RefreshCopyRequest& report = view_.reports.emplace_back().request;
     report.mutable_store()->set_id(store);
     report.mutable_store()->set_address("store-" + std::to_string(store));
+    report.mutable_store()->set_git_hash("0.5.0");
     *report.mutable_copy() = copy;
     report.mutable_copy()->clear_pairs();
     report.set_leader_silent_ms(-1);
@@ -165,18 +166,28 @@ TEST_F(RecoveryPlanTest, IdsAndTimestampsBeginBeyondAllThatWasGivenOut) {
 // The stores' logs have entries that older releases do not know.
 TEST_F(RecoveryPlanTest, TheClustersVersionIsKept) {
   meta::v1::ClusterMeta cluster;
-  cluster.set_cluster_version("0.2.0");
+  cluster.set_cluster_version("0.6.0");
   Copy copy = MakeState(90, "copy");
   Put(copy, std::string(kClusterKey), cluster);
   copy.set_checksum(ChecksumOf(copy));
   Report(1, copy);
   view_.copy = copy;
   const auto from_copy = Get<meta::v1::ClusterMeta>(State(), std::string(kClusterKey));
-  EXPECT_EQ(from_copy.cluster_version(), "0.2.0");
+  EXPECT_EQ(from_copy.cluster_version(), "0.6.0");
   UseDisk(copy);
   view_.copy.reset();
   const auto from_disk = Get<meta::v1::ClusterMeta>(State(), std::string(kClusterKey));
-  EXPECT_EQ(from_disk.cluster_version(), "0.2.0");
+  EXPECT_EQ(from_disk.cluster_version(), "0.6.0");
+}
+
+// The leader would take a lower version for a full stop, and raise it above the running stores'.
+TEST_F(RecoveryPlanTest, TheVersionIsAtLeastTheFloorAndOlderStoresAreRefused) {
+  UseDisk(MakeState(100, "disk"));
+  RefreshCopyRequest& report = Report(1, MakeState(90, "copy"));
+  EXPECT_EQ(Get<meta::v1::ClusterMeta>(State(), std::string(kClusterKey)).cluster_version(),
+            "0.5.0");
+  report.mutable_store()->set_git_hash("0.4.0");
+  EXPECT_THAT(Plan().refusal(), HasSubstr("store 1 runs release 0.4.0"));
 }
 
 TEST_F(RecoveryPlanTest, FormerIdsOfMembersNeverComeBack) {

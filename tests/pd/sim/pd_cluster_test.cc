@@ -7,6 +7,7 @@
 #include <set>
 #include <variant>
 
+#include "pd/member/raft_meta_store.h"
 #include "pd/meta/cluster_version.h"
 #include "pd/meta/meta_keys.h"
 
@@ -110,6 +111,39 @@ TEST(PdClusterTest, AMemberThatIsDownHoldsTheClustersVersion) {
     const Members& members = cluster.process(i).replica->members();
     EXPECT_EQ(members.FloorOf(members.self().id), version()) << "member " << i;
   }
+}
+
+// It was absent during a full stop, so nothing in its directory refuses its old program.
+TEST(PdClusterTest, AMemberOfAnOlderReleaseGetsNoEntriesUntilItIsUpgraded) {
+  PdCluster cluster(8, 3);
+  ASSERT_TRUE(cluster.WaitForLeader().has_value());
+  cluster.world().RunFor(seconds(3));
+  cluster.Crash(2);
+  std::string release = "0.5.0";
+  for (size_t i = 0; i < 2; ++i) {
+    cluster.network().SetHandler(cluster.store_id(i), [&, i](net::Envelope envelope) {
+      if (envelope.from_store == cluster.store_id(2)) {
+        Member old = cluster.member(2);
+        old.version = release;
+        envelope.context = Bytes(ToProto(old).SerializeAsString());
+      }
+      cluster.process(i).replica->Step(std::move(envelope));
+    });
+  }
+  // The others restart too in a full stop, and so forget its release.
+  for (size_t i = 0; i < 2; ++i) cluster.process(i).replica->members().Learn(cluster.member(2));
+  cluster.Start(2);
+  const auto last = [&](size_t i) { return cluster.log_engine(i).Load(kMetaGroup)->last.index; };
+  const Index before = last(2);
+  cluster.world().RunFor(seconds(10));
+  const auto leader = cluster.Leader();
+  ASSERT_TRUE(leader.has_value());
+  ASSERT_NE(*leader, 2U);
+  EXPECT_TRUE(cluster.AllocIds(*leader, 1).ok());
+  EXPECT_GT(last(*leader), before);
+  EXPECT_EQ(last(2), before);
+  release = "0.6.0";
+  EXPECT_TRUE(cluster.world().RunUntil([&] { return last(2) == last(*leader); }, seconds(10)));
 }
 
 TEST(PdClusterTest, MinorityServesNothing) {

@@ -29,6 +29,7 @@ class Recoverable {
   explicit Recoverable(uint64_t seed) : cluster_(seed, 3), random_(seed) {
     for (uint64_t id = 1; id <= kStores; ++id) {
       RefreshCopyRequest& store = stores_.emplace_back();
+      store.mutable_store()->set_git_hash(kNewestClusterVersion.ToString());
       store.mutable_store()->set_id(id);
       store.mutable_store()->set_address("store-" + std::to_string(id));
       store.set_leader_silent_ms(-1);

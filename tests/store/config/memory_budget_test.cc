@@ -39,20 +39,19 @@ TEST(MemoryBudgetTest, TheBudgetIsAQuarterOfWhatTheMachineHas) {
   ASSERT_TRUE(FitMemory(config, 16 * kGiB).ok());
   EXPECT_EQ(config.memory.budget_bytes, 4 * kGiB);
   EXPECT_EQ(config.storage.memtable_bytes, 122 * kMiB);
-  EXPECT_EQ(config.storage.log_memtable_bytes, 48 * kMiB);
+  EXPECT_EQ(config.storage.log_memtable_bytes, 8 * kMiB);
   StoreConfig given;
   given.memory.budget_bytes = 3 * kGiB;
   ASSERT_TRUE(FitMemory(given, 16 * kGiB).ok());
   EXPECT_EQ(given.memory.budget_bytes, 3 * kGiB);
 }
 
-// Release 0.4.0 starts with these settings, and memtables of 16 MiB.
 TEST(MemoryBudgetTest, TheDefaultMemtableYieldsToALargeCache) {
   StoreConfig config;
   config.memory.budget_bytes = 4 * kGiB;
   config.storage.block_cache_bytes = 2 * kGiB;
   ASSERT_TRUE(FitMemory(config, 16 * kGiB).ok());
-  EXPECT_EQ(config.storage.memtable_bytes, 31 * kMiB);
+  EXPECT_EQ(config.storage.memtable_bytes, 79 * kMiB);
 }
 
 TEST(MemoryBudgetTest, WhatIsGivenHoldsAndIsCheckedAgainstTheBudget) {

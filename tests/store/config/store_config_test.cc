@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "common/config/cpu_budget.h"
+#include "store/config/log_budget.h"
 #include "store/core_options.h"
 #include "store/directory/bootstrap.h"
 
@@ -90,7 +91,7 @@ TEST_F(StoreConfigTest, LogsGrowInSmallSegmentsUnlessTheirSizeIsSet) {
   EXPECT_EQ(*host.max_log_bytes, 72 * kMiB);
   EXPECT_EQ(host.max_total_log_bytes, 192 * kMiB);
   EXPECT_EQ(host.max_grown_log_bytes, 2 * kGiB);
-  EXPECT_EQ(LogOptionsOf(config_).segments.segment_bytes, 8 * kMiB);
+  EXPECT_EQ(LogOptionsOf(config_).segment_bytes, 8 * kMiB);
   EXPECT_EQ(Read("[raft]\nmax-log = '2MiB'\nmax-total-log = '6MiB'"), "");
   host = BoundOptions().host;
   EXPECT_EQ(*host.max_log_bytes, 2 * kMiB);
