@@ -37,7 +37,6 @@ Cluster::Cluster(const Plan& plan, const TraceFilter& trace)
       trace_(trace, [this](std::string line) { Note(std::move(line)); }),
       atlas_(plan.pd.replica.schedule.replica.max_replicas) {
   SetTaps();
-  if (plan_.has_detours) fabric_.AllowDetours();
   network_.SetWaker(network_process_.Add(&network_));
   fabric_.SetWaker(network_process_.Add(&fabric_));
   network_process_.Start();

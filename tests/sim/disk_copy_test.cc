@@ -32,14 +32,7 @@ class DiskCopyTest : public ::testing::Test {
         minutes(5)));
   }
 
-  static Plan MakePlan() {
-    Plan plan = Plan::Draw(1, Profile::kQuiet);
-    plan.pd_members = 3;
-    plan.stores = 3;
-    plan.clients = 1;
-    plan.client = {};
-    return plan;
-  }
+  static Plan MakePlan() { return Plan::ForScenario(/*pd_members=*/3, /*stores=*/3); }
   void Put(const std::string& value) {
     bool done = false;
     cluster_.clients().front()->raw().PutAsync("k", value, {}, [&](absl::Status status) {

@@ -22,8 +22,7 @@ namespace flotilla::sim {
 
 class FeedClients {
  public:
-  // Both must outlive it. REQUIRES: the cluster is healthy and at version 0.3.0, and no transaction
-  // has begun.
+  // Both must outlive it. REQUIRES: the cluster is healthy, and no transaction has begun.
   FeedClients(Cluster* cluster, testing::Tallies* tallies);
   ~FeedClients();
 

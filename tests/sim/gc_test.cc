@@ -43,18 +43,11 @@ class GcSimTest : public ::testing::Test {
   void TearDown() override { EXPECT_TRUE(cluster_.violations().empty()); }
 
   static Plan MakePlan() {
-    Plan plan = Plan::Draw(1, Profile::kQuiet);
-    plan.pd_members = 1;
-    plan.stores = 4;
-    plan.clients = 1;
-    plan.client = {};
-    plan.max_wall_skew_ms = 0;
+    Plan plan = Plan::ForScenario(/*pd_members=*/1, /*stores=*/4);
     pd::ScheduleConfig& schedule = plan.pd.replica.schedule;
-    schedule.replica.max_replicas = 3;
     schedule.store_down_after = std::chrono::minutes(30);
     schedule.balance_leaders = schedule.balance_regions = schedule.merge.enabled = false;
     schedule.gc = {.automatic = false, .retention = 10 * kSecond, .notice = 0 * kSecond};
-    plan.store.core.split = {};
     plan.store.core.consistency = {};
     return plan;
   }

@@ -41,11 +41,7 @@ class HotRegionTest : public ::testing::Test {
 
   // Large values instead of many requests, which take the longer to simulate.
   static Plan MakePlan() {
-    Plan plan = Plan::Draw(1, Profile::kQuiet);
-    plan.pd_members = 1;
-    plan.stores = 3;
-    plan.clients = 1;
-    plan.client = {};
+    Plan plan = Plan::ForScenario(/*pd_members=*/1, /*stores=*/3);
     plan.store = {};
     plan.store.core.snapshot.registry.root = "snapshot";
     plan.store.live.hot_bytes = 4 * kMiB;

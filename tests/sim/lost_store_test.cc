@@ -28,19 +28,9 @@ class LostStoreTest : public ::testing::Test {
   void TearDown() override { EXPECT_EQ(cluster_.violations().all(), std::vector<std::string>()); }
 
   static Plan MakePlan() {
-    Plan plan = Plan::Draw(1, Profile::kQuiet);
-    plan.pd_members = 1;
-    plan.stores = 3;
-    plan.clients = 1;
-    plan.client = {};
+    Plan plan = Plan::ForScenario(/*pd_members=*/1, /*stores=*/3);
     plan.store.core.host = {};
-    plan.store.core.split = {};
-    plan.store.core.in_flight = {};
-    plan.store.core.writes = {};
-    plan.store.core.heartbeat_interval = seconds(1);
     plan.store.core.peer.heartbeat_interval = seconds(1);
-    plan.pd.replica.schedule.store_down_after = seconds(4);
-    plan.pd.replica.schedule.replica.max_replicas = 3;
     return plan;
   }
   StoreNode& store(int number) { return *cluster_.stores()[static_cast<size_t>(number - 1)]; }

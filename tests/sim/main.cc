@@ -25,7 +25,6 @@ struct Arguments {
   uint64_t seeds = 1;
   uint64_t seconds = 30;
   int jobs = 1;
-  int edition = Plan::kEdition;
   bool keep_going = false;
   std::string profile = "swarm";
   std::string log_level = "error";
@@ -52,11 +51,6 @@ void AddOptions(CLI::App& app, Arguments& arguments) {
   app.add_option("--profile", arguments.profile,
                  "swarm, storm, quiet, moments, transactions, recovery or lasting")
       ->capture_default_str();
-  app.add_option("--edition", arguments.edition,
-                 "What later editions of plans have added is not drawn: for seeds that were found "
-                 "before")
-      ->capture_default_str()
-      ->check(CLI::Range(1, Plan::kEdition));
   app.add_flag("--replay", arguments.replay, "Print all that happens in the seed, as it happens");
   app.add_flag("--messages", arguments.messages,
                "With --replay: each Raft message, call, answer and message on a stream too");
@@ -82,7 +76,7 @@ absl::Status Prepare(const Arguments& arguments) {
 }
 
 Plan PlanOf(const Arguments& arguments, uint64_t seed) {
-  Plan plan = Plan::Draw(seed, *ProfileOf(arguments.profile), arguments.edition);
+  Plan plan = Plan::Draw(seed, *ProfileOf(arguments.profile));
   if (!arguments.strikes.empty()) {
     plan.strikes = Strikes(arguments.strikes.begin(), arguments.strikes.end());
   }
@@ -90,10 +84,9 @@ Plan PlanOf(const Arguments& arguments, uint64_t seed) {
 }
 
 std::string ReplayOf(const Arguments& arguments, uint64_t seed, const Strikes& strikes) {
-  return fmt::format(
-      "replay: flotilla-sim --seed {} --seconds {} --profile {} --edition {}{}{} --replay\n", seed,
-      arguments.seconds, arguments.profile, arguments.edition, strikes.empty() ? "" : " --strikes ",
-      fmt::join(strikes, ","));
+  return fmt::format("replay: flotilla-sim --seed {} --seconds {} --profile {}{}{} --replay\n",
+                     seed, arguments.seconds, arguments.profile,
+                     strikes.empty() ? "" : " --strikes ", fmt::join(strikes, ","));
 }
 
 Report RunSeed(const Arguments& arguments, uint64_t seed, std::string& text) {

@@ -16,38 +16,6 @@ namespace flotilla::sim {
 
 using backup::StatusTask;
 
-// One member of PD and one store, with the options of the plan.
-struct MirrorClients::Standby {
-  explicit Standby(Cluster& cluster)
-      : logs(&cluster.world().clock(), &cluster.violations()),
-        promises(&cluster.violations()),
-        transactions(&cluster.violations()),
-        network_process(&cluster.world()),
-        network(&network_process, env::Random(cluster.plan().seed).Fork("standby")) {
-    network.SetWaker(network_process.Add(&network));
-    network_process.Start();
-    PdNodeOptions pd_options = cluster.plan().pd;
-    pd_options.replica.schedule.replica.max_replicas = 1;
-    const std::string name = std::string(kStandbyHosts) + "pd";
-    pd.emplace(PdNode::Place{&cluster.world(), &cluster.fabric(), &network}, pd_options,
-               std::vector<pd::Member>{{name, name + ":2379", pd::MemberId(name)}}, 0,
-               ClockError());
-    StoreNodeOptions store_options = cluster.plan().store;
-    store_options.pd = {pd->host()};
-    store.emplace(StoreNode::Place{&cluster.world(), &cluster.fabric(), &network, &promises, &logs,
-                                   &transactions},
-                  store_options, std::string(kStandbyHosts) + "store", ClockError());
-  }
-
-  RaftLogHistory logs;
-  testing::RaftPromises promises;
-  testing::SnapshotHistory transactions;
-  testing::SimScheduler network_process;
-  testing::FaultNetwork network;
-  std::optional<PdNode> pd;
-  std::optional<StoreNode> store;
-};
-
 MirrorClients::MirrorClients(Cluster* cluster, testing::Tallies* tallies,
                              client::ClientOptions library)
     : cluster_(*cluster),
@@ -56,10 +24,7 @@ MirrorClients::MirrorClients(Cluster* cluster, testing::Tallies* tallies,
       random_(env::Random(cluster->plan().seed).Fork("mirror")),
       location_(random_.Fork("location")),
       standby_(std::make_unique<Standby>(*cluster)) {
-  standby_->pd->Start(env::Random(random_.Next()));
-  CHECK(cluster_.world().RunUntil([this] { return standby_->pd->Leading() != nullptr; },
-                                  std::chrono::minutes(1)));
-  CHECK_OK(standby_->store->Start(env::Random(random_.Next())));
+  standby_->Start(cluster_.world(), random_);
   options_.replaces = random_.Chance(0.5);
   // Then a commit of a few keys takes several pages.
   options_.batch_bytes = size_t{100} << random_.Uniform(6);
@@ -73,8 +38,6 @@ MirrorClients::MirrorClients(Cluster* cluster, testing::Tallies* tallies,
   watcher_ = std::make_unique<BackupProcess>(&cluster_.world(), &cluster_.fabric(),
                                              std::move(options), env::Random(random_.Next()));
 }
-
-MirrorClients::~MirrorClients() = default;
 
 void MirrorClients::StartMirror() {
   BackupProcess::Options options{fmt::format("mirror{}", ++processes_), library_, &location_,

@@ -14,6 +14,7 @@
 #include "client/backup/mirror.h"
 #include "tests/sim/cluster.h"
 #include "tests/sim/node/backup_process.h"
+#include "tests/sim/standby.h"
 #include "tests/workload/workload.h"
 
 namespace flotilla::sim {
@@ -22,7 +23,6 @@ class MirrorClients {
  public:
   // Both must outlive it. REQUIRES: this is outside of all stages, and no transaction has begun.
   MirrorClients(Cluster* cluster, testing::Tallies* tallies, client::ClientOptions library);
-  ~MirrorClients();
 
   // Replaces crashed processes. REQUIRES: this is outside of all stages.
   void Look();
@@ -35,7 +35,6 @@ class MirrorClients {
   void Check() const;
 
  private:
-  struct Standby;
   struct Sight {
     // The mirror had reported this position before.
     uint64_t position;

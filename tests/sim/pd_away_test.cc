@@ -23,14 +23,7 @@ class PdAwayTest : public ::testing::Test {
     ASSERT_TRUE(cluster_.Start().ok());
   }
 
-  static Plan MakePlan() {
-    Plan plan = Plan::Draw(1, Profile::kQuiet);
-    plan.pd_members = 3;
-    plan.stores = 3;
-    plan.clients = 1;
-    plan.client = {};
-    return plan;
-  }
+  static Plan MakePlan() { return Plan::ForScenario(/*pd_members=*/3, /*stores=*/3); }
   client::RawClient& client() { return cluster_.clients().front()->raw(); }
 
   absl::Status Put(const std::string& key, const std::string& value) {

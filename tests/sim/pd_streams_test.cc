@@ -27,14 +27,7 @@ class PdStreamsTest : public ::testing::Test {
     ASSERT_TRUE(cluster_.world().RunUntil([this] { return Reported() != nullptr; }, minutes(1)));
   }
 
-  static Plan MakePlan() {
-    Plan plan = Plan::Draw(1, Profile::kQuiet);
-    plan.pd_members = 1;
-    plan.stores = 1;
-    plan.clients = 1;
-    plan.client = {};
-    return plan;
-  }
+  static Plan MakePlan() { return Plan::ForScenario(/*pd_members=*/1, /*stores=*/1); }
   PdNode& pd() { return *cluster_.pd().front(); }
   StoreNode& store() { return *cluster_.stores().front(); }
 

@@ -80,8 +80,6 @@ struct Plan {
   testing::NetworkFaults network;
   // By the names of fault/faults.h.
   std::vector<WeightedName> faults;
-  // What a strike draws does not depend on those before it, which therefore can be left out.
-  bool strikes_apart = false;
   // Of the strikes, which are counted from 1, those that happen; unset: all. See shortest.h.
   std::optional<std::set<uint32_t>> strikes;
   env::Duration max_fault_pause = std::chrono::milliseconds(1000);
@@ -90,12 +88,11 @@ struct Plan {
   TxnPlan txn;
   double query_share = 0;
   bool has_lasting_fault = false;
-  bool has_detours = false;
 
-  // Plans have editions: what a later one has added is drawn apart, so that a seed of an earlier
-  // edition still has the plan that it had.
-  static constexpr int kEdition = 19;
-  static Plan Draw(uint64_t seed, Profile profile, int edition = kEdition);
+  static Plan Draw(uint64_t seed, Profile profile);
+  // Nothing is drawn, so a test with this plan does not change with the random runs. It has one
+  // client, short heartbeats, and neither faults nor merges.
+  static Plan ForScenario(int pd_members, int stores);
   // In a few lines, for people.
   std::string Describe() const;
 };

@@ -33,14 +33,8 @@ class RepairTest : public ::testing::Test {
   }
 
   static Plan MakePlan() {
-    Plan plan = Plan::Draw(1, Profile::kQuiet);
-    plan.pd_members = 3;
-    plan.stores = kStores;
-    plan.pd.replica.schedule.replica.max_replicas = 3;
+    Plan plan = Plan::ForScenario(/*pd_members=*/3, /*stores=*/kStores);
     plan.pd.replica.schedule.store_down_after = minutes(30);
-    plan.clients = 1;
-    plan.client = {};
-    plan.store.core.split.region_keys = 960'000;
     plan.store.core.consistency = {};
     return plan;
   }

@@ -90,7 +90,7 @@ std::string KindOfViolation(const std::string& text) {
 
 std::optional<ShortestRun> FindShortest(const Plan& plan, env::Duration faulty, int tries,
                                         const std::string& text) {
-  if (!plan.strikes_apart || plan.strikes.has_value()) return std::nullopt;
+  if (plan.strikes.has_value()) return std::nullopt;
   const std::string kind = KindOfViolation(text);
   // More than a seed has: one comes every few milliseconds at the most.
   const auto last = static_cast<uint32_t>(std::min<int64_t>(

@@ -31,7 +31,7 @@ std::string KindOfViolation(const std::string& text);
 
 // The fewest strikes with which the plan's seed still breaks the same kind of promise as `text`
 // tells. Each try is a process of its own, which may die. Nullopt: it does not happen again, or the
-// plan is of an edition whose strikes depend on each other.
+// plan has chosen its strikes already.
 std::optional<ShortestRun> FindShortest(const Plan& plan, env::Duration faulty, int tries,
                                         const std::string& text);
 

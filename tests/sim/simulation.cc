@@ -75,8 +75,6 @@ void Simulation::ResetRights() {
 
 void Simulation::StartTransactions() {
   txn_clients_ = std::make_unique<TxnClients>(&cluster_, &report_.operations);
-  const auto unready = [this] { return txn_clients_->WhoIsNotReady(); };
-  if (!Await("the cluster version", unready, kAnswerLimit)) return;
   if (plan_.txn.has_feeds)
     feed_clients_ = std::make_unique<FeedClients>(&cluster_, &report_.operations);
   txn_clients_->Start();
@@ -122,8 +120,8 @@ void Simulation::StrikeOnce() {
   for (; left >= drawn->weight; ++drawn) left -= drawn->weight;
   ++strikes_;
   if (plan_.strikes.has_value() && !plan_.strikes->contains(strikes_)) return;
-  env::Random own = random_.Fork(fmt::format("strike {}", strikes_));
-  env::Random& random = plan_.strikes_apart ? own : random_;
+  // What a strike draws does not depend on those before it, which therefore can be left out.
+  env::Random random = random_.Fork(fmt::format("strike {}", strikes_));
   for (const auto& fault : faults_) {
     if (fault->name() != drawn->name) continue;
     if (fault->Strike(cluster_, random)) ++report_.faults[drawn->name];

@@ -26,15 +26,11 @@ uint64_t FromEnvironment(const char* name, uint64_t otherwise) {
   return text == nullptr ? otherwise : std::strtoull(text, nullptr, 10);
 }
 
-Report RunPlan(const Plan& plan, env::Duration faulty) {
+Report RunSeed(uint64_t seed, Profile profile, env::Duration faulty) {
   CHECK_OK(base::SetLogLevel("error"));
   // Where a process stops itself, the last line tells the seed.
-  std::cerr << "seed " << plan.seed << "\n";
-  return Simulation(plan, faulty).Run();
-}
-
-Report RunSeed(uint64_t seed, Profile profile, env::Duration faulty) {
-  return RunPlan(Plan::Draw(seed, profile), faulty);
+  std::cerr << "seed " << seed << "\n";
+  return Simulation(Plan::Draw(seed, profile), faulty).Run();
 }
 
 TEST(SimulationTest, QuietClusterDoesWhatItIsAsked) {
@@ -54,53 +50,6 @@ TEST(SimulationTest, SameSeedGivesTheSameEvents) {
     EXPECT_EQ(first.hash, again.hash);
     EXPECT_EQ(first.steps, again.steps);
     EXPECT_NE(RunSeed(8, profile, seconds(15)).hash, first.hash);
-  }
-}
-
-// Seeds that found a bug which is fixed now. A change of the product may turn one into another run;
-// then it is a seed like all others.
-struct FormerFailure {
-  uint64_t seed = 0;
-  Profile profile = Profile::kSwarm;
-  int seconds = 20;
-  int edition = 1;
-  std::string_view found;
-};
-
-constexpr FormerFailure kFormerFailures[] = {
-    {35, Profile::kTransactions, 20, 12, "a standby showed a keyspace that was being copied anew"},
-    {1531, Profile::kTransactions, 20, 12, "a backup of a deleted keyspace was empty"},
-    {1671, Profile::kTransactions, 20, 12, "the same"},
-    {1993, Profile::kTransactions, 20, 12, "an erasure missed the lock of a dead leader"},
-    {10995, Profile::kTransactions, 20, 12, "an older snapshot of a standby had half of its copy"},
-    {11425, Profile::kTransactions, 20, 12, "a dying store of the simulator used its PD client"},
-    {263, Profile::kStorm, 20, 12, "the workload restored rows of a deleted keyspace"},
-    {99, Profile::kSwarm, 20, 12, "after a snapshot, a feed had a range deletion twice"},
-    {453, Profile::kSwarm, 20, 1, "a soak stopped at it; what it broke is not recorded"},
-    {878, Profile::kSwarm, 20, 1, "replicas of a new region differed before its first entry"},
-    {11, Profile::kSwarm, 20, 2, "a region waited for a replica on a store that had lost its disk"},
-    {40, Profile::kSwarm, 20, 2, "the same"},
-    {6636, Profile::kSwarm, 20, 2, "a removed peer stayed: whom it knew was removed before it"},
-    {6987, Profile::kSwarm, 20, 2,
-     "a region that had waited for PD was split into a hundred at once"},
-    {28336, Profile::kSwarm, 20, 2, "a region got a voter on a store without an id"},
-    {30006, Profile::kSwarm, 20, 2, "a damaged store became the second voter of a region"},
-    {16224, Profile::kSwarm, 20, 2,
-     "a store that stopped while it proposed answered somebody twice"},
-    {10861, Profile::kSwarm, 20, 3,
-     "two of four replicas were removed, a third was on a dead disk"},
-    {8031, Profile::kSwarm, 20, 5, "a reverse scan passed over regions that merged meanwhile"},
-    {7002504, Profile::kStorm, 30, 8, "the liveness check ran while an entry was in flight"},
-    {52000131, Profile::kTransactions, 20, 12,
-     "the checker of feeds overlooked undetermined raw writes after its last scan"},
-    {920, Profile::kSwarm, 20, 19, "a parent was replaced before it had replayed its split"},
-};
-
-TEST(SimulationTest, SeedsThatFoundSomethingPass) {
-  for (const FormerFailure& failure : kFormerFailures) {
-    const Report report = RunPlan(Plan::Draw(failure.seed, failure.profile, failure.edition),
-                                  seconds(failure.seconds));
-    EXPECT_TRUE(report.violations.empty()) << failure.found << "\n" << TextOf(report);
   }
 }
 
@@ -135,8 +84,7 @@ TEST(SimulationTest, PromisesHoldAtHardMoments) {
 // A lock request waits for a second before its client checks the holder: once, not for every key.
 TEST(SimulationTest, ACrashedHolderOfManyKeysCostsOneWait) {
   CHECK_OK(base::SetLogLevel("error"));
-  Plan plan = Plan::Draw(1, Profile::kQuiet);
-  Cluster cluster(plan);
+  Cluster cluster(Plan::ForScenario(/*pd_members=*/1, /*stores=*/3));
   ASSERT_TRUE(cluster.Start().ok());
   testing::SimWorld& world = cluster.world();
   world.RunFor(seconds(15));

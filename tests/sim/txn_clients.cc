@@ -41,14 +41,6 @@ TxnClients::TxnClients(Cluster* cluster, testing::Tallies* tallies)
                  .query_share = cluster->plan().query_share},
                 &cluster->transactions()) {}
 
-std::string TxnClients::WhoIsNotReady() {
-  for (auto& node : cluster_.stores()) {
-    if (node->IsServing() && node->core().cluster_version().Has(features::kTransactions)) continue;
-    return node->host() + " is not at cluster version 0.2.0";
-  }
-  return "";
-}
-
 void TxnClients::Start() {
   for (int i = 0; i < plan_.clients; ++i)
     StartWorker(*seats_.emplace_back(std::make_unique<Seat>()));

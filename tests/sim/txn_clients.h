@@ -23,8 +23,6 @@ class TxnClients {
   // Both must outlive it.
   TxnClients(Cluster* cluster, testing::Tallies* tallies);
 
-  // Stores refuse transactions before cluster version 0.2.0.
-  std::string WhoIsNotReady();
   void Start();
   // Replaces crashed clients and resumes paused ones. REQUIRES: this is outside of all stages.
   void Look();

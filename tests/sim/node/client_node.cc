@@ -26,7 +26,7 @@ pdclient::GrpcPdClientOptions PdOptions(const client::ClientOptions& options, Pr
   pd.endpoints = options.pd_addresses;
   pd.call_timeout = options.connect_timeout;
   pd.metrics = &process->metrics;
-  pd.takes_detours = options.forwarding && process->loop.fabric()->has_detours();
+  pd.takes_detours = options.forwarding;
   return pd;
 }
 

@@ -88,7 +88,6 @@ void PdNode::Start(env::Random random) {
                              });
 }
 
-// As production does, but for directories from before there were records.
 void PdNode::StartFounding(env::Random random) {
   Process& process = running_->process;
   CHECK_OK(disk_->files.CreateDir(kPdDataDir));

@@ -29,7 +29,7 @@ pdclient::GrpcPdClientOptions PdOptions(const StoreNodeOptions& options, Process
   pdclient::GrpcPdClientOptions pd;
   pd.endpoints = options.pd;
   pd.metrics = &process.metrics;
-  pd.takes_detours = process.loop.fabric()->has_detours();
+  pd.takes_detours = true;
   return pd;
 }
 
@@ -136,9 +136,10 @@ absl::Status StoreNode::Open(Running& running, env::Random random) {
   self.set_version("8.5.0");
   self.set_git_hash(release_);
   self.set_start_timestamp(process.scheduler.WallMillis() / 1000);
+  store::StoreCoreOptions core_options = options_.core;
+  ASSIGN_OR_RETURN(core_options.cluster_version, store::AwaitClusterVersion(pd));
   RETURN_IF_ERROR(store::EnsureClusterBootstrapped(disk_->engine, pd, self));
   const store::StartingData data{&disk_->files, kDataDir, disk_->log.engine().DurablePosition()};
-  store::StoreCoreOptions core_options = options_.core;
   if (options_.max_workers > 0) {
     env::Random workers = random.Fork("workers");
     core_options.host.raft_workers = 1 + static_cast<int>(workers.Uniform(options_.max_workers));
@@ -157,7 +158,7 @@ absl::Status StoreNode::Open(Running& running, env::Random random) {
   dependencies.scheduler = &process.scheduler;
   dependencies.files = &disk_->files;
   dependencies.engine = &disk_->engine;
-  running.log.emplace(id_, &disk_->log.engine(), place_.logs, &process, release_.empty());
+  running.log.emplace(id_, &disk_->log.engine(), place_.logs, &process);
   dependencies.log_engine = &*running.log;
   dependencies.transport = place_.network->TransportOf(id_);
   dependencies.connector = running.connector.get();
@@ -172,8 +173,7 @@ absl::Status StoreNode::Open(Running& running, env::Random random) {
   ASSIGN_OR_RETURN(running.core, store::StoreCore::Open(core_options, identity, dependencies,
                                                         [] { return uint64_t{0}; }));
   CheckPromises();
-  store::MakeForwarder({&process.loop, &process.pool, &process.metrics}, host_, running.pd.get(),
-                       &running.core->cluster_version())
+  store::MakeForwarder({&process.loop, &process.pool, &process.metrics}, host_, running.pd.get())
       ->Bind(process.server);
   running.core->Bind(process.server);
   place_.fabric->Serve(host_, &process.server);

@@ -72,8 +72,7 @@ class StoreNode {
   bool IsDamaged() const { return is_damaged_; }
   // It has another disk from now on; returns the one that it had. REQUIRES: it is down.
   std::unique_ptr<Disk> ExchangeDisk(std::unique_ptr<Disk> disk);
-  // Of the program that is there from the next start on; at first this one. Empty: 0.1.0, which
-  // ends at a command that it does not know.
+  // The release that it reports from its next start on. It still runs this release's code.
   void SetRelease(std::string release) { release_ = std::move(release); }
   void SetWallSkew(int64_t ms);
   const store::KeyCodec& codec() const { return *codec_; }

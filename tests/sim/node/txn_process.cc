@@ -20,7 +20,7 @@ struct TxnProcess::Library {
     pd_options.endpoints = options.pd_addresses;
     pd_options.call_timeout = options.connect_timeout;
     pd_options.metrics = &process.metrics;
-    pd_options.takes_detours = options.forwarding && process.loop.fabric()->has_detours();
+    pd_options.takes_detours = options.forwarding;
     pd = std::make_unique<pdclient::GrpcPdClient>(pd_options, &process.loop, &process.pool,
                                                   random.Fork("pd"));
     connector.SetDetours(pd->detours());

@@ -1,62 +1,28 @@
 // A store's log engine whose writes are told to the history of all logs. What would stop the store
-// stops its process, as in production: damage that it reads, and for a store of release 0.1.0 a
-// command that it does not know.
+// stops its process, as in production: damage that it reads.
 #ifndef FLOTILLA_TESTS_SIM_NODE_WATCHED_LOG_ENGINE_H_
 #define FLOTILLA_TESTS_SIM_NODE_WATCHED_LOG_ENGINE_H_
 
 #include <map>
-#include <string_view>
 #include <utility>
 #include <vector>
 
 #include "common/env/fail_stop.h"
-#include "common/multiraft/command_frame.h"
 #include "common/raftlog/log_engine.h"
-#include "store/format/command.h"
 #include "tests/sim/check/raft_log_history.h"
 
 namespace flotilla::sim {
-
-// The last kind that it knows.
-inline constexpr auto kLastKindOfFirstRelease = store::CommandKind::kMerge;
-
-inline bool IsKnownToFirstRelease(const raft::Entry& entry) {
-  if (entry.type != raft::EntryType::kNormal) return true;
-  multiraft::CommandFrameReader frame(entry.data.view());
-  std::string_view command;
-  while (frame.Next(command)) {
-    const auto header = store::TakeCommandHeader(command);
-    if (!header.ok() || header->kind > kLastKindOfFirstRelease) return false;
-  }
-  return true;
-}
-
-inline bool IsKnownToFirstRelease(const raftlog::LogBatch& batch) {
-  for (const raftlog::LogChange& change : batch.changes) {
-    for (const raft::Entry& entry : change.entries) {
-      if (!IsKnownToFirstRelease(entry)) return false;
-    }
-  }
-  return true;
-}
 
 class WatchedLogEngine final : public raftlog::LogEngine {
  public:
   // All must outlive this.
   WatchedLogEngine(StoreId store, raftlog::LogEngine* log, RaftLogHistory* history,
-                   env::FailStop* fail_stop, bool is_first_release)
-      : store_(store),
-        log_(log),
-        history_(history),
-        fail_stop_(fail_stop),
-        is_first_release_(is_first_release) {}
+                   env::FailStop* fail_stop)
+      : store_(store), log_(log), history_(history), fail_stop_(fail_stop) {}
 
   absl::Status Write(const raftlog::LogBatch& batch) override {
     absl::Status status = log_->Write(batch);
     if (status.ok()) history_->OnWritten(store_, batch, *log_);
-    if (is_first_release_ && !IsKnownToFirstRelease(batch)) {
-      fail_stop_->OnDiskFailure(absl::InternalError("a command that release 0.1.0 does not know"));
-    }
     return status;
   }
   absl::StatusOr<std::map<RegionId, raftlog::GroupState>> LoadAll() const override {
@@ -94,7 +60,6 @@ class WatchedLogEngine final : public raftlog::LogEngine {
   raftlog::LogEngine* const log_;
   RaftLogHistory* const history_;
   env::FailStop* const fail_stop_;
-  const bool is_first_release_;
 };
 
 }  // namespace flotilla::sim

@@ -66,9 +66,6 @@ class Fabric final : public env::Stage {
 
   void SetWaker(env::Waker* waker) { waker_ = waker; }
   void SetFaults(const FabricFaults& faults) { faults_ = faults; }
-  // Whether the processes on it may take detours.
-  bool has_detours() const { return has_detours_; }
-  void AllowDetours() { has_detours_ = true; }
   // Hears of every message that an end of a stream sends.
   using StreamTap = std::function<void(const Endpoint& from, const Endpoint& to,
                                        const google::protobuf::Message&)>;
@@ -175,7 +172,6 @@ class Fabric final : public env::Stage {
   const env::Clock* const clock_;
   env::Random random_;
   FabricFaults faults_;
-  bool has_detours_ = false;
   StreamTap tap_;
   CallTap call_tap_;
   std::function<void(const std::string&)> on_leak_;

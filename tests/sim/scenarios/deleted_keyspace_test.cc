@@ -47,6 +47,15 @@ TEST_F(DeletedKeyspaceTest, AReadThatWaitsAtALaggingFollowerFails) {
   EXPECT_THAT(ValueIn(Ask(node(0), FollowerGet(left_, Now()))), HasSubstr("KeyspaceDeleted"));
 }
 
+TEST_F(DeletedKeyspaceTest, AnOlderSnapshotFailsAtAFollowerAlthoughTheLeadersClockIsBehind) {
+  node(1).SetWallSkew(-3'600'000);
+  const Timestamp before = Now();
+  ASSERT_EQ(ValueIn(Ask(node(0), FollowerGet(left_, before))), "old");
+  DeleteKeyspace();
+  ASSERT_TRUE(RunUntil([&] { return !HasRows(node(0)); }));
+  EXPECT_THAT(ValueIn(Ask(node(0), FollowerGet(left_, before))), HasSubstr("KeyspaceDeleted"));
+}
+
 TEST_F(DeletedKeyspaceTest, AStoreRemembersTheDeletionAfterARestart) {
   DeleteKeyspace();
   ASSERT_TRUE(RunUntil([&] { return !HasRows(node(0)); }));

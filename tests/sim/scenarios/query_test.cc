@@ -191,7 +191,6 @@ class NearQueryTest : public QueryTest {
   void Adjust(Plan& plan) override {
     plan.client.library.zone = "store2";
     plan.client.library.request_timeout = std::chrono::seconds(5);
-    plan.store.core.host.monitors_health = true;
   }
   void ExpectResultWithin(env::Duration limit) {
     const env::Instant began = cluster_->world().now();

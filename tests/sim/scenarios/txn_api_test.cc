@@ -1,14 +1,11 @@
 // The keys, versions and sizes that the transactional handlers accept.
 #include <optional>
 
-#include "common/base/log.h"
-#include "flotilla/steering.pb.h"
 #include "tests/sim/scenarios/txn_cluster.h"
 
 namespace flotilla::sim {
 namespace {
 
-using std::chrono::seconds;
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 
@@ -118,59 +115,6 @@ TEST_F(TxnClusterTest, OversizedRequestsAreRefusedWithTheLimit) {
   EXPECT_TRUE(repeated.region_error().has_raft_entry_too_large());
   EXPECT_EQ(Read(left_), kAbsent);
   Put(left_, "nothing is left latched");
-}
-
-class TxnUpgradeTest : public TxnClusterTest {
- protected:
-  void SetUp() override {
-    CHECK_OK(base::SetLogLevel("error"));
-    Plan plan = MakePlan();
-    plan.pd.replica.schedule.raise_cluster_version = false;
-    cluster_ = std::make_unique<Cluster>(plan);
-    ASSERT_TRUE(cluster_->Start().ok());
-  }
-  void LetTheVersionRise() {
-    using Request = steering::v1::SetOptionsRequest;
-    using Response = steering::v1::SetOptionsResponse;
-    Request request;
-    (*request.mutable_values())["schedule.raise-cluster-version"] = "true";
-    cluster_->clients().front()->pd().CallMethod<Request, Response>(
-        "flotilla.steering.v1.Steering/SetOptions", std::move(request),
-        [](const absl::StatusOr<Response>& answer) {
-          EXPECT_TRUE(answer.ok()) << answer.status();
-        });
-  }
-};
-
-TEST_F(TxnUpgradeTest, TheFirstReportOfAnOldClusterVersionIsNotFinal) {
-  EXPECT_THAT(Ask(Leader(left_), Begin(left_).Prewrite({left_})).region_error().message(),
-              HasSubstr("cluster version 0.2.0"));
-}
-
-TEST_F(TxnUpgradeTest, WritesAreRefusedUntilTheClusterVersionIsRaised) {
-  RunFor(seconds(15));
-  const Txn txn = Begin(left_);
-  StoreNode& leader = Leader(left_);
-  for (const std::string& error : {ErrorOf(Ask(leader, txn.Prewrite({left_}))).abort(),
-                                   ErrorOf(Ask(leader, txn.Lock(left_))).abort(),
-                                   Ask(leader, DeleteRange(left_, right_)).error()}) {
-    EXPECT_THAT(
-        error,
-        HasSubstr("ClusterVersionTooOld: cluster version 0.2.0 is required for transactions"));
-  }
-  // These may belong to a transaction that another store has served, so clients must ask again.
-  kvrpcpb::PrewriteRequest repeated = txn.OnePhase({left_});
-  repeated.mutable_context()->set_is_retry_request(true);
-  for (const errorpb::Error& error : {Ask(leader, repeated).region_error(),
-                                      Ask(leader, txn.Commit({left_}, Now())).region_error(),
-                                      Ask(leader, txn.Rollback({left_})).region_error()}) {
-    EXPECT_THAT(error.message(), HasSubstr("cluster version 0.2.0"));
-  }
-  EXPECT_EQ(Read(left_), kAbsent);
-  LetTheVersionRise();
-  ASSERT_TRUE(
-      RunUntil([&] { return leader.core().cluster_version().Has(features::kTransactions); }));
-  Put(left_, "new");
 }
 
 }  // namespace

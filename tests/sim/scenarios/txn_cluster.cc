@@ -36,8 +36,7 @@ void TxnClusterTest::SetUp() {
   const auto is_ready = [this] {
     return std::ranges::all_of(cluster_->stores(), [this](const auto& store) {
       const store::RegionViewPtr view = ViewOn(*store, left_);
-      if (view == nullptr || !store->core().cluster_version().Has(features::kTransactions))
-        return false;
+      if (view == nullptr) return false;
       const raft::ConfState members = view->region.conf_state();
       return members.voters.size() == 3 && members.voters_outgoing.empty();
     });
@@ -194,6 +193,25 @@ bool TxnClusterTest::IsOneRegion(const std::string& key, const std::string& othe
   return std::ranges::all_of(cluster_->stores(), [&](const auto& store) {
     return ViewOn(*store, key) == ViewOn(*store, other);
   });
+}
+
+client::ClientOptions TxnClusterTest::LibraryOptions() const {
+  client::ClientOptions options;
+  for (const auto& member : cluster_->pd()) options.pd_addresses.push_back(member->host());
+  return options;
+}
+
+void TxnClusterTest::DeleteKeyspaceInPd(const std::string& name) {
+  using Request = keyspace::v1::DeleteKeyspaceRequest;
+  using Response = keyspace::v1::DeleteKeyspaceResponse;
+  Request request;
+  request.set_name(name);
+  std::optional<absl::Status> status;
+  cluster_->clients().front()->pd().CallMethod<Request, Response>(
+      "flotilla.keyspace.v1.KeyspaceAdmin/DeleteKeyspace", std::move(request),
+      [&status](const absl::StatusOr<Response>& answer) { status = answer.status(); });
+  RunUntil([&] { return status.has_value(); }, std::chrono::minutes(5));
+  CHECK_OK(status.value_or(absl::UnknownError("no answer")));
 }
 
 void TxnClusterTest::HoldApply(StoreNode& node, bool hold) {
