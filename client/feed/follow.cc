@@ -6,6 +6,7 @@
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/ascii.h"
+#include "client/feed/succession.h"
 #include "common/base/feed_name.h"
 #include "common/base/status_macros.h"
 #include "common/pdclient/waiter.h"

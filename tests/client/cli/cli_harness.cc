@@ -45,6 +45,14 @@ absl::Status FakeSession::CheckKeyspace() {
   return absl::NotFoundError("there is no keyspace " + options_.keyspace);
 }
 
+absl::StatusOr<client::Admin*> FakeSession::admin() {
+  for (const std::string& address : options_.pd_addresses) {
+    if (probe_->down_pds.contains(address)) return absl::UnavailableError("connection refused");
+  }
+  if (!probe_->refusal.ok()) return probe_->refusal;
+  return &admin_;
+}
+
 absl::StatusOr<client::RawClient*> FakeSession::raw() {
   if (absl::Status status = CheckKeyspace(); !status.ok()) return status;
   return &raw_;

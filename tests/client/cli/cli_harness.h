@@ -122,13 +122,7 @@ class FakeSession final : public Session {
   FakeSession(client::testing::FakeCluster* cluster, const client::ClientOptions& options,
               FakeProbe* probe, client::TxnClient* transactions);
 
-  absl::StatusOr<client::Admin*> admin() override {
-    for (const std::string& address : options_.pd_addresses) {
-      if (probe_->down_pds.contains(address)) return absl::UnavailableError("connection refused");
-    }
-    if (!probe_->refusal.ok()) return probe_->refusal;
-    return &admin_;
-  }
+  absl::StatusOr<client::Admin*> admin() override;
   absl::StatusOr<client::KeySets*> key_sets() override { return &key_sets_; }
   absl::StatusOr<client::RawClient*> raw() override;
   absl::StatusOr<client::TxnClient*> transactions() override {

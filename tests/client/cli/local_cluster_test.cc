@@ -10,7 +10,6 @@
 #include <tuple>
 #include <utility>
 
-#include "common/errors/errors.h"
 #include "tests/client/cli/cli_harness.h"
 
 namespace flotilla::cli {
@@ -145,17 +144,6 @@ TEST_F(LocalClusterTest, AClusterWhoseStoreIdsPdChoseStartsGrowsAndStops) {
   EXPECT_THAT(stores[2].arguments,
               IsSupersetOf({directory_ + "/store-1005", std::string("127.0.0.1:20103")}));
   EXPECT_THAT(Down().out, HasSubstr("store-1005 (pid 103) stopped"));
-  EXPECT_THAT(cli_.processes().running, IsEmpty());
-}
-
-TEST_F(LocalClusterTest, ARunningClusterThatIsTooOldIsRefusedAtOnceAndCanBeStopped) {
-  ASSERT_EQ(Up().code, ExitCode::kOk);
-  cli_.probe().refusal = errors::kClusterVersionTooOld.Status("stop all servers");
-  const env::Instant begun = cli_.clock().Now();
-  EXPECT_THAT(Up({"--stores", "4"}).err, HasSubstr("stop all servers"));
-  EXPECT_EQ(cli_.clock().Now(), begun);
-  EXPECT_THAT(cli_.processes().running, SizeIs(6));
-  EXPECT_EQ(Down().code, ExitCode::kOk);
   EXPECT_THAT(cli_.processes().running, IsEmpty());
 }
 

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "client/web/tokens.h"
+#include "common/errors/errors.h"
 #include "tests/client/cli/cli_harness.h"
 
 namespace flotilla::cli {
@@ -94,6 +95,17 @@ TEST_F(LocalWebTest, ItJoinsARunningClusterThatHasNoWebFile) {
   EXPECT_EQ(up.code, ExitCode::kOk) << up.err;
   EXPECT_THAT(up.out, PrintsPort(20100));
   EXPECT_THAT(cli_.processes().running, SizeIs(7));
+}
+
+TEST_F(LocalWebTest, ARunningClusterThatIsTooOldIsRefusedAtOnceAndCanBeStopped) {
+  ASSERT_EQ(Up().code, ExitCode::kOk);
+  cli_.probe().refusal = errors::kClusterVersionTooOld.Status("stop all servers");
+  const env::Instant begun = cli_.clock().Now();
+  EXPECT_THAT(Up({"--stores", "4"}).err, HasSubstr("stop all servers"));
+  EXPECT_EQ(cli_.clock().Now(), begun);
+  EXPECT_THAT(cli_.processes().running, SizeIs(7));
+  EXPECT_EQ(Down().code, ExitCode::kOk);
+  EXPECT_THAT(cli_.processes().running, IsEmpty());
 }
 
 TEST_F(LocalWebTest, IfItsPortIsTakenItTakesAnyUntilItRestarts) {
