@@ -50,7 +50,8 @@ class BundleTest(unittest.TestCase):
         self.assertRegex(cluster.run("debug", "servers").stdout, finding)
 
         files = bundle(cluster, "--profile", "2s")
-        self.assertRegex(files["summary.txt"].decode(), rf"(?s){finding}.*the key \S*{MARKER}/.* is hot.*Store \d+ leads that region")
+        self.assertRegex(files["summary.txt"].decode(),
+                         rf"(?s){finding}.*the key \S*{MARKER}/.* is hot.*Store \d+ leads that region")
         self.assertIn(f'flotilla_pd_health_findings{{server="store {slow_id}",cause="slow_disk"}} 1',
                       files["servers/pd-member-pd-1/metrics.txt"].decode())
         for name in "status", "stores", "members", "options", "regions", "operators", "operator-history", "rules", "gc":
