@@ -27,7 +27,7 @@
 
 namespace flotilla::raftlog {
 
-// An entry's approximate overhead in the log: key, checksum, head and RocksDB's framing.
+// An entry's approximate overhead in the log.
 inline constexpr uint64_t kEntryOverheadBytes = 64;
 
 // What the groups of a raft worker share. All must outlive their logs; the cache belongs to the

@@ -6,7 +6,7 @@
 namespace flotilla::raftlog {
 namespace {
 
-// The approximate size of the key, checksum and header of a stored entry or state.
+// The approximate size of the checksum and header of a stored entry or state.
 constexpr size_t kOverheadBytes = 40;
 
 }  // namespace
