@@ -70,7 +70,7 @@ LONG = [
     Step("seeds", "the simulations with all their seeds", "tests/run --full --label seeds", TESTED_CODE),
     Step("processes", "the longest tests with real servers: repairs, full disks, mirrors and credentials",
          "tests/run --full --label full --label processes", TESTED_CODE),
-    Step("upgrade-all", "a rolling upgrade from each release, under load", "tests/upgrade/run",
+    Step("upgrade-all", "upgrades from each release, also with kills and full disks", "tests/upgrade/run",
          f"{CODE} tests/upgrade tests/harness", needs_build=True),
     Step("releases", "the data and commands of each release", "../shared/releases/check build/bin",
          f"{CODE} tests/upgrade/releases.tsv", needs_build=True),
