@@ -91,7 +91,7 @@ void FillChecksum(const Checksum& checksum, Answer& answer) {
   answer.bytes = checksum.bytes;
 }
 
-ClientOptions OptionsOf(const Settings& settings) {
+ClientOptions OptionsOf(const SettingsV3& settings) {
   ClientOptions options;
   options.pd_addresses.clear();
   for (size_t i = 0; i < settings.pd_address_count; ++i) {
@@ -110,6 +110,11 @@ ClientOptions OptionsOf(const Settings& settings) {
   options.batch_bytes = settings.batch_bytes;
   options.batch_parallel = settings.batch_parallel;
   options.scan_page_rows = static_cast<uint32_t>(settings.scan_page_rows);
+  options.threads = settings.threads;
+  options.token = Copy(settings.token);
+  options.token_file = Copy(settings.token_file);
+  options.forwarding = settings.forwarding;
+  options.zone = Copy(settings.zone);
   return options;
 }
 
@@ -238,13 +243,7 @@ bool AdmitCall(Client& client, std::string_view name, Bytes key, size_t keys, Do
 
 Client* OpenClient(const SettingsV3& settings, const Hook* hook, Done done, void* context) {
   const env::LibraryCode library;
-  ClientOptions options = OptionsOf(settings.v2.v1);
-  options.threads = settings.v2.threads;
-  options.token = Copy(settings.v2.token);
-  options.token_file = Copy(settings.v2.token_file);
-  options.forwarding = settings.forwarding;
-  options.zone = Copy(settings.zone);
-  const auto guard = CallGuard::Open(options, hook == nullptr ? Hook() : *hook);
+  const auto guard = CallGuard::Open(OptionsOf(settings), hook == nullptr ? Hook() : *hook);
   absl::Status status = guard.status();
   if (status.ok()) {
     ClusterConnection& connection = (*guard)->connection();

@@ -182,9 +182,14 @@ class BoundClient final : public RawClient {
   boundary::Client* const client_;
 };
 
-inline boundary::Settings SettingsOf(const ClientOptions& options,
-                                     const std::vector<boundary::Bytes>& pd_addresses) {
-  boundary::Settings settings;
+// With a `hook`, which may be empty, it opens no keyspace.
+inline absl::StatusOr<boundary::Client*> OpenConnection(const ClientOptions& options,
+                                                        const boundary::Hook* hook = nullptr) {
+  std::vector<boundary::Bytes> pd_addresses;
+  for (const std::string& address : options.pd_addresses) {
+    pd_addresses.push_back(View(address));
+  }
+  boundary::SettingsV3 settings;
   settings.pd_addresses = pd_addresses.data();
   settings.pd_address_count = pd_addresses.size();
   settings.tls_ca = View(options.tls.ca);
@@ -202,20 +207,11 @@ inline boundary::Settings SettingsOf(const ClientOptions& options,
   settings.batch_bytes = options.batch_bytes;
   settings.batch_parallel = options.batch_parallel;
   settings.scan_page_rows = options.scan_page_rows;
-  return settings;
-}
-
-// With a `hook`, which may be empty, it opens no keyspace.
-inline absl::StatusOr<boundary::Client*> OpenConnection(const ClientOptions& options,
-                                                        const boundary::Hook* hook = nullptr) {
-  std::vector<boundary::Bytes> pd_addresses;
-  for (const std::string& address : options.pd_addresses) {
-    pd_addresses.push_back(View(address));
-  }
-  const boundary::SettingsV3 settings{{SettingsOf(options, pd_addresses), options.threads,
-                                       View(options.token), View(options.token_file)},
-                                      options.forwarding,
-                                      View(options.zone)};
+  settings.threads = options.threads;
+  settings.token = View(options.token);
+  settings.token_file = View(options.token_file);
+  settings.forwarding = options.forwarding;
+  settings.zone = View(options.zone);
   absl::Status failure;
   boundary::Client* const client =
       hook == nullptr ? boundary::flotilla_client_v3_connect(&settings, KeepStatus, &failure)

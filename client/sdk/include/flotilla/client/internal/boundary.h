@@ -24,7 +24,7 @@ struct Pair {
 };
 
 // ClientOptions, field by field. Times are in milliseconds.
-struct Settings {
+struct SettingsV3 {
   const Bytes* pd_addresses = nullptr;
   size_t pd_address_count = 0;
   Bytes tls_ca;
@@ -42,17 +42,9 @@ struct Settings {
   uint64_t batch_bytes = 0;
   uint64_t batch_parallel = 0;
   uint64_t scan_page_rows = 0;
-};
-
-struct SettingsV2 {
-  Settings v1;
   uint32_t threads = 1;
   Bytes token = {};
   Bytes token_file = {};
-};
-
-struct SettingsV3 {
-  SettingsV2 v2;
   bool forwarding = true;
   Bytes zone = {};
 };
