@@ -126,7 +126,8 @@ TEST_F(KvTransactionalTest, RangesAreReadAtOneProtectedTimestamp) {
     const std::string before = Txn({command}).out;
     client::Transaction rival = Writing({"a", "z"}, "new", {}, &other_);
     client::Timestamp barrier = 0;
-    world_.Inject("Scan", {.before = [&] {
+    const char* const read = std::string_view(command) == "checksum" ? "TxnChecksum" : "Scan";
+    world_.Inject(read, {.before = [&] {
                     for (const auto& [id, timestamp] : world_.barriers) {
                       barrier = std::max(barrier, timestamp);
                     }

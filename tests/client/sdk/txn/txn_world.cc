@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <thread>
 
+#include "client/sdk/range/range_calls.h"
 #include "common/base/coding.h"
+#include "flotilla/data_set.pb.h"
 #include "store/txn/commands.h"
 #include "tests/store/txn/whole_scan.h"
 
@@ -25,6 +27,8 @@ KeyRange SpanOf(const Request& request) {
   }
   if constexpr (requires { request.start_key(); }) {
     return {request.start_key(), request.end_key()};
+  } else if constexpr (requires { request.range(); }) {
+    return SpanOf(request.range());
   } else if constexpr (requires { request.mutations(); }) {
     for (const auto& mutation : request.mutations()) keys.push_back(mutation.key());
   } else if constexpr (requires { request.keys(); }) {
@@ -91,6 +95,12 @@ class WorldStore final : public StoreConnection, public std::enable_shared_from_
     FLOTILLA_SERVE(KvScanLock, ScanLock, ScanLocks(request, response))
     FLOTILLA_SERVE(KvDeleteRange, DeleteRange, DeleteRange(request, response))
 #undef FLOTILLA_SERVE
+    if (const auto* const sum = dynamic_cast<const dataset::v1::TxnChecksumRequest*>(&sent)) {
+      return Send("TxnChecksum", *sum, static_cast<dataset::v1::ChecksumResponse*>(answer),
+                  std::move(done), [this](const auto& request, auto* response, commands::Writes*) {
+                    return Sum(request, response);
+                  });
+    }
     std::move(done)(
         absl::UnimplementedError("the store does not know " + std::string(method.name)));
   }
@@ -111,6 +121,29 @@ class WorldStore final : public StoreConnection, public std::enable_shared_from_
       *response->add_locks() = lock;
       return static_cast<uint32_t>(response->locks_size()) < request.limit();
     });
+  }
+  absl::Status Sum(const dataset::v1::TxnChecksumRequest& request,
+                   dataset::v1::ChecksumResponse* response) {
+    kvrpcpb::ScanRequest scan;
+    *scan.mutable_context() = request.context();
+    scan.set_version(request.version());
+    scan.set_limit(UINT32_MAX);
+    kvrpcpb::ScanResponse rows;
+    RETURN_IF_ERROR(commands::WholeScan(world_.engine, scan, std::vector{EngineRange(request)},
+                                        limits(), &rows));
+    if (rows.has_error()) *response->mutable_key_error() = rows.error();
+    RangeSums sums;
+    for (const kvrpcpb::KvPair& pair : rows.pairs()) {
+      if (pair.has_error()) *response->mutable_key_error() = pair.error();
+      if (response->has_key_error()) return absl::OkStatus();
+      sums += SumOfPair(world_.cluster.codec(), pair.key().substr(request.key_prefix_bytes()),
+                        pair.value());
+    }
+    response->set_keys(sums.checksum.keys);
+    response->set_bytes(sums.checksum.bytes);
+    response->set_crc64_xor(sums.checksum.crc64_xor);
+    response->set_hash_sum(sums.hash_sum);
+    return absl::OkStatus();
   }
   absl::Status DeleteRange(const kvrpcpb::DeleteRangeRequest& request,
                            kvrpcpb::DeleteRangeResponse*) {
