@@ -48,6 +48,8 @@ template <typename Response>
 void SetKeyError(const kvrpcpb::KeyError& error, Response& response) {
   if constexpr (requires { response.add_errors(); }) {
     *response.add_errors() = error;
+  } else if constexpr (requires { response.key_error(); }) {
+    *response.mutable_key_error() = error;
   } else if constexpr (requires { response.error().abort(); }) {
     *response.mutable_error() = error;
   } else if constexpr (requires { response.set_error(error.abort()); }) {
@@ -235,7 +237,9 @@ class WorldStore final : public StoreConnection, public std::enable_shared_from_
         error.mutable_data_is_not_ready();
       }
       if (request.version() < world_.safe_point) {
-        response.mutable_error()->set_abort("SnapshotTooOld: below the safe point");
+        kvrpcpb::KeyError too_old;
+        too_old.set_abort("SnapshotTooOld: below the safe point");
+        SetKeyError(too_old, response);
         return response;
       }
     }
