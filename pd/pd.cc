@@ -13,6 +13,7 @@
 #include "common/base/units.h"
 #include "common/config/cpu_budget.h"
 #include "common/config/own_address.h"
+#include "common/curl/client.h"
 #include "common/diagnostics/debug_service.h"
 #include "common/diagnostics/diagnostics.h"
 #include "common/disk/database_mark.h"
@@ -32,7 +33,6 @@
 #include "pd/backup_process.h"
 #include "pd/core_options.h"
 #include "pd/data_dir.h"
-#include "pd/fetch_page.h"
 #include "pd/founding/enrolment.h"
 #include "pd/founding/founding.h"
 #include "pd/full_stop.h"
@@ -66,6 +66,21 @@ MemberList ListOf(std::vector<Member> members, const std::string& self, PeerId j
     if (member.name == self && joined_as != PeerId()) member.id = joined_as;
   }
   return MemberList(std::move(members), self);
+}
+
+// Reads a page of an identity provider, without credentials. An error has nothing of the page.
+absl::StatusOr<std::string> FetchPage(const std::atomic<bool>* stops, const std::string& url,
+                                      std::string ca) {
+  curl::Client client({.ca_pem = std::move(ca),
+                       .advice = "see --jwks-ca",
+                       .must_abort = [stops](env::Instant) { return stops->load(); }});
+  absl::StatusOr<curl::Response> response =
+      client.Send({.url = url, .max_response_bytes = kMiB, .time_limit = std::chrono::seconds(5)});
+  if (!response.ok()) {
+    return absl::UnavailableError(absl::StrCat(url, ": ", response.status().message()));
+  }
+  if (response->status == 200) return std::move(response->body);
+  return absl::UnavailableError(absl::StrCat(url, " has answered with status ", response->status));
 }
 
 }  // namespace

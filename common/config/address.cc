@@ -8,6 +8,7 @@
 #include <optional>
 #include <utility>
 
+#include "absl/strings/ascii.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 #include "spdlog/fmt/fmt.h"
@@ -19,19 +20,6 @@ constexpr std::string_view kSpace = " \t\r\n";
 constexpr size_t kMaxHostBytes = 253;  // RFC 1035
 constexpr size_t kMaxQuotedBytes = 100;
 constexpr int kMaxPort = 65535;
-
-std::string Lower(std::string_view text) {
-  std::string lower(text);
-  for (char& c : lower) {
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-  }
-  return lower;
-}
-
-bool IsDigit(char c) { return c >= '0' && c <= '9'; }
-bool IsAlphanumeric(char c) {
-  return IsDigit(c) || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
-}
 
 // The problem with `text`, which is quoted up to a bound, what cannot be seen as its bytes.
 absl::Status Bad(std::string_view text, std::string_view problem) {
@@ -56,7 +44,7 @@ std::optional<std::string> CanonicalIpv6(std::string_view text) {
   // In an URL the sign before the zone is itself encoded: "%25eth0".
   if (zone.size() > 2 && zone.substr(0, 2) == "25") zone.remove_prefix(2);
   const bool is_zone = !zone.empty() && std::all_of(zone.begin(), zone.end(), [](char c) {
-    return IsAlphanumeric(c) || c == '-' || c == '_' || c == '.' || c == '@';
+    return absl::ascii_isalnum(c) || c == '-' || c == '_' || c == '.' || c == '@';
   });
   if (!is_zone) return {};
   return result + "%" + std::string(zone);
@@ -72,7 +60,7 @@ std::string ProblemOfName(std::string_view host) {
   if (host.size() > kMaxHostBytes) {
     return fmt::format("the host has {} characters, {} are allowed", host.size(), kMaxHostBytes);
   }
-  const auto is_allowed = [](char c) { return IsAlphanumeric(c) || c == '-' || c == '_'; };
+  const auto is_allowed = [](char c) { return absl::ascii_isalnum(c) || c == '-' || c == '_'; };
   const auto bad =
       std::find_if(host.begin(), host.end(), [&](char c) { return !is_allowed(c) && c != '.'; });
   if (bad != host.end()) {
@@ -82,7 +70,8 @@ std::string ProblemOfName(std::string_view host) {
     return fmt::format("a host has letters, digits, '-', '_' and '.', but here is '{}'", shown);
   }
   if (host.front() == '.' || host.find("..") != host.npos) return "the host has an empty part";
-  if (std::none_of(host.begin(), host.end(), [](char c) { return !IsDigit(c) && c != '.'; }) &&
+  if (std::none_of(host.begin(), host.end(),
+                   [](char c) { return !absl::ascii_isdigit(c) && c != '.'; }) &&
       !IsIpv4(std::string(host))) {
     return host.find('.') == host.npos
                ? fmt::format("{} is a number, not a host; with a port it is host:port", host)
@@ -102,7 +91,7 @@ absl::StatusOr<HostAndPort> SplitBareIpv6(std::string_view text, std::string_vie
   const std::string_view port = rest.substr(colon + 1);
   const std::optional<std::string> whole = CanonicalIpv6(rest);
   std::optional<std::string> host = CanonicalIpv6(rest.substr(0, colon));
-  if (!std::all_of(port.begin(), port.end(), IsDigit)) host.reset();
+  if (!std::all_of(port.begin(), port.end(), absl::ascii_isdigit)) host.reset();
   if (whole && host) {
     return Bad(text, fmt::format("is ambiguous: write [{}]:{} with port {}, or [{}]", *host, port,
                                  port, *whole));
@@ -143,7 +132,7 @@ absl::StatusOr<int> ParsePort(std::string_view text, std::optional<std::string_v
     return Bad(text, "the port is missing, host:port");
   }
   if (port->empty()) return Bad(text, "there is no port after the colon");
-  if (!std::all_of(port->begin(), port->end(), IsDigit)) {
+  if (!std::all_of(port->begin(), port->end(), absl::ascii_isdigit)) {
     return Bad(text, "the port is not a number");
   }
   int number = 0;
@@ -159,7 +148,7 @@ absl::StatusOr<int> ParsePort(std::string_view text, std::optional<std::string_v
 // Takes http:// or https:// off the front, and slashes off the end.
 absl::Status TakeScheme(std::string_view text, std::string_view& rest, bool& wants_tls) {
   if (const size_t end = rest.find("://"); end != rest.npos) {
-    const std::string scheme = Lower(rest.substr(0, end));
+    const std::string scheme = absl::AsciiStrToLower(ToAbsl(rest.substr(0, end)));
     if (scheme != "http" && scheme != "https") {
       return Bad(text, "only http:// and https:// may precede an address");
     }
@@ -197,7 +186,7 @@ bool Address::IsWildcard() const {
 }
 
 bool Address::IsLoopback() const {
-  if (Lower(host) == "localhost") return true;
+  if (absl::AsciiStrToLower(host) == "localhost") return true;
   in_addr v4 = {};
   if (inet_pton(AF_INET, host.c_str(), &v4) == 1) return ntohl(v4.s_addr) >> 24 == 127;
   in6_addr v6 = {};

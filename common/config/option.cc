@@ -71,33 +71,6 @@ std::vector<std::pair<std::string, std::vector<const Option*>>> ByTable(
   return tables;
 }
 
-// A JSON object that keeps the order of its members.
-struct Object {
-  std::vector<std::pair<std::string, std::string>> values;
-  std::vector<std::string> names;  // The names of `objects`, in the same order.
-  std::vector<Object> objects;
-
-  Object& Child(const std::string& name) {
-    for (size_t i = 0; i < names.size(); ++i) {
-      if (names[i] == name) return objects[i];
-    }
-    names.push_back(name);
-    return objects.emplace_back();
-  }
-
-  std::string Render() const {
-    std::string out;
-    for (const auto& [key, value] : values) {
-      out += fmt::format("{}{}: {}", out.empty() ? "" : ", ", QuoteJson(key), value);
-    }
-    for (size_t i = 0; i < names.size(); ++i) {
-      out += fmt::format("{}{}: {}", out.empty() ? "" : ", ", QuoteJson(names[i]),
-                         objects[i].Render());
-    }
-    return "{" + out + "}";
-  }
-};
-
 // A path can have any bytes, but JSON only UTF-8.
 std::string ReplaceInvalidUtf8(std::string_view bytes) {
   std::string text;
@@ -189,19 +162,21 @@ std::string RenderToml(const std::vector<Option>& options) {
 }
 
 std::string RenderJson(const std::vector<Option>& options) {
-  Object root;
-  for (const Option& option : options) {
-    Object* object = &root;
-    std::string rest = option.name;
-    for (size_t dot = rest.find('.'); dot != std::string::npos; dot = rest.find('.')) {
-      object = &object->Child(rest.substr(0, dot));
-      rest.erase(0, dot + 1);
+  std::vector<std::string> root;
+  for (const auto& [table, members] : ByTable(options)) {
+    std::vector<std::string> entries;
+    for (const Option* option : members) {
+      const bool is_hidden = option->is_secret && option->get() != option->default_value;
+      entries.push_back(QuoteJson(Split(option->name).key) + ": " +
+                        (is_hidden ? "\"(hidden)\"" : ToJson(option->kind, option->get())));
     }
-    const bool is_hidden = option.is_secret && option.get() != option.default_value;
-    object->values.emplace_back(rest,
-                                is_hidden ? "\"(hidden)\"" : ToJson(option.kind, option.get()));
+    if (table.empty()) {
+      root = std::move(entries);
+    } else {
+      root.push_back(QuoteJson(table) + ": {" + absl::StrJoin(entries, ", ") + "}");
+    }
   }
-  return ReplaceInvalidUtf8(root.Render());
+  return ReplaceInvalidUtf8("{" + absl::StrJoin(root, ", ") + "}");
 }
 
 }  // namespace flotilla::config

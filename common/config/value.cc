@@ -4,8 +4,10 @@
 #include <charconv>
 #include <cmath>
 #include <limits>
+#include <optional>
 #include <system_error>
 
+#include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "common/base/bytes.h"
 #include "common/base/check.h"
@@ -18,7 +20,7 @@ namespace {
 
 using Nanos = std::chrono::nanoseconds;
 
-constexpr std::string_view kNumberCharacters = "0123456789.";
+constexpr auto kLargestNumber = static_cast<long double>(std::numeric_limits<int64_t>::max());
 
 struct Unit {
   std::string_view name;
@@ -58,23 +60,6 @@ absl::Status Malformed(std::string_view text, std::string_view what) {
   return absl::InvalidArgumentError(fmt::format("\"{}\" is not {}", text, what));
 }
 
-// `number` times `scale`, when it is a whole number of 63 bits. Whole numbers are exact.
-bool Scale(std::string_view number, int64_t scale, int64_t& result) {
-  const char* end = number.data() + number.size();
-  int64_t whole = 0;
-  if (auto [at, error] = std::from_chars(number.data(), end, whole);
-      error == std::errc() && at == end) {
-    return !__builtin_mul_overflow(whole, scale, &result);
-  }
-  double fraction = 0;
-  auto [at, error] = std::from_chars(number.data(), end, fraction);
-  if (error != std::errc() || at != end) return false;
-  const double scaled = std::round(fraction * static_cast<double>(scale));
-  if (!(scaled < static_cast<double>(std::numeric_limits<int64_t>::max()))) return false;
-  result = static_cast<int64_t>(scaled);
-  return true;
-}
-
 template <size_t N>
 const Unit* FindUnit(const std::array<Unit, N>& units, std::string_view name) {
   for (const Unit& unit : units) {
@@ -85,7 +70,15 @@ const Unit* FindUnit(const std::array<Unit, N>& units, std::string_view name) {
 
 std::string_view WithoutSpaces(std::string_view text) { return Trimmed(text, " "); }
 
-// A long double holds every int64_t exactly.
+// Takes a number that is not negative off the front of `rest`. A long double holds every int64_t.
+std::optional<long double> TakeNumber(std::string_view& rest) {
+  long double number = 0;
+  const auto [end, error] = std::from_chars(rest.data(), rest.data() + rest.size(), number);
+  if (error != std::errc() || !std::isfinite(number) || number < 0) return std::nullopt;
+  rest.remove_prefix(static_cast<size_t>(end - rest.data()));
+  return number;
+}
+
 absl::StatusOr<long double> ParseNanos(std::string_view text) {
   const auto malformed = [text] {
     return Malformed(text, "a duration such as 100ms, 10s or 1h30m");
@@ -95,11 +88,9 @@ absl::StatusOr<long double> ParseNanos(std::string_view text) {
   do {
     const bool is_first = rest.size() == text.size();
     rest = WithoutSpaces(rest);
-    long double number = 0;
-    const auto [end, error] = std::from_chars(rest.data(), rest.data() + rest.size(), number);
-    if (error != std::errc() || !std::isfinite(number) || number < 0) return malformed();
-    rest.remove_prefix(static_cast<size_t>(end - rest.data()));
-    std::string_view name = rest.substr(0, rest.find_first_of(kNumberCharacters));
+    const std::optional<long double> number = TakeNumber(rest);
+    if (!number) return malformed();
+    std::string_view name = rest.substr(0, rest.find_first_of("0123456789."));
     rest.remove_prefix(name.size());
     name = WithoutSpaces(name);
     if (is_first && name.empty() && rest.empty()) name = "s";
@@ -107,7 +98,7 @@ absl::StatusOr<long double> ParseNanos(std::string_view text) {
     if (name.ends_with('s')) name.remove_suffix(1);
     if (unit == nullptr) unit = FindUnit(kDurationWords, name);
     if (unit == nullptr) return malformed();
-    nanos += std::round(number * static_cast<long double>(unit->scale));
+    nanos += std::round(*number * static_cast<long double>(unit->scale));
   } while (!rest.empty());
   return nanos;
 }
@@ -171,7 +162,7 @@ std::string_view KindName(Kind kind) {
 
 absl::StatusOr<Nanos> ParseDuration(std::string_view text) {
   ASSIGN_OR_RETURN(const long double nanos, ParseNanos(text));
-  if (nanos > static_cast<long double>(Nanos::max().count())) {
+  if (nanos > kLargestNumber) {
     return Malformed(text, "a duration of at most 292 years");
   }
   return Nanos(static_cast<int64_t>(nanos));
@@ -196,11 +187,13 @@ std::string FormatDuration(Nanos duration) {
 
 absl::StatusOr<int64_t> ParseSize(std::string_view text) {
   constexpr std::string_view kWhat = "a size such as 512, 64KiB or 1.5GiB";
-  const std::string_view number = text.substr(0, text.find_first_not_of(kNumberCharacters));
-  const Unit* unit = FindUnit(kSizeUnits, text.substr(number.size()));
-  int64_t bytes = 0;
-  if (unit == nullptr || !Scale(number, unit->scale, bytes)) return Malformed(text, kWhat);
-  return bytes;
+  std::string_view rest = text;
+  const std::optional<long double> number = TakeNumber(rest);
+  const Unit* unit = FindUnit(kSizeUnits, rest);
+  if (!number || unit == nullptr) return Malformed(text, kWhat);
+  const long double bytes = std::round(*number * static_cast<long double>(unit->scale));
+  if (bytes > kLargestNumber) return Malformed(text, kWhat);
+  return static_cast<int64_t>(bytes);
 }
 
 std::string FormatSize(int64_t bytes) {
@@ -247,13 +240,8 @@ std::string FormatValue(Kind kind, const Value& value) {
       return FormatDuration(Nanos(std::get<int64_t>(value)));
     case Kind::kSize:
       return FormatSize(std::get<int64_t>(value));
-    case Kind::kStringList: {
-      std::string text;
-      for (const std::string& part : std::get<std::vector<std::string>>(value)) {
-        text += (text.empty() ? "" : ",") + part;
-      }
-      return text;
-    }
+    case Kind::kStringList:
+      return absl::StrJoin(std::get<std::vector<std::string>>(value), ",");
     default:
       return ToJson(kind, value);
   }
