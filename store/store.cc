@@ -129,7 +129,6 @@ absl::Status Store::Impl::Start() {
     KeepCopyOfPd(*known);
   } else {
     RETURN_IF_ERROR(CheckFormat());
-    RETURN_IF_ERROR(AwaitClusterVersion(base_.pd).status());
   }
   const auto identity = EnsureIdentity(base_.files, config_.data_dir, base_.pd,
                                        ApiVersionOf(config_), StoreId(config_.store_id));

@@ -347,6 +347,8 @@ absl::Status CheckKeyFormat(const env::FileSystem& files, const std::string& dir
   if (!known.has_value()) RETURN_IF_ERROR(CheckEmpty(files, dir));
   ASSIGN_OR_RETURN(const Generation generation, ReadGeneration(files, dir));
   if (generation.number > 0) return absl::OkStatus();
+  // A cluster below the floor would give a misleading answer, and must not get a new store's id.
+  RETURN_IF_ERROR(AwaitClusterVersion(pd).status());
   ASSIGN_OR_RETURN(const bool is_bootstrapped, IsBootstrapped(pd));
   if (!is_bootstrapped) return absl::OkStatus();
   ASSIGN_OR_RETURN(std::vector<metapb::Store> others,
