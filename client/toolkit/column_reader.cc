@@ -3,7 +3,6 @@
 #include <spdlog/fmt/fmt.h>
 
 #include <algorithm>
-#include <functional>
 #include <optional>
 #include <string>
 #include <utility>
@@ -53,13 +52,9 @@ bool NamesKeyAndValue(const Fields& fields) {
 
 // Nothing in a file shows whether a row such as "sku,price" or "apple,red" names the columns.
 bool HasOnlyWords(const Fields& fields) {
-  const auto is_word = [](const std::string& field) {
-    return std::ranges::all_of(field, [](unsigned char c) {
-      return absl::ascii_isalpha(c) || c >= 0x80 || c == ' ' || c == '_' || c == '-';
-    });
-  };
-  return std::ranges::all_of(fields, is_word) &&
-         std::ranges::count_if(fields, std::not_fn(IsBlankLine)) >= 2;
+  return std::ranges::all_of(absl::StrJoin(fields, ""), [](unsigned char c) {
+    return absl::ascii_isalpha(c) || c >= 0x80 || c == ' ' || c == '_' || c == '-';
+  });
 }
 
 Fields SplitAtTabs(std::string_view line) {
@@ -134,7 +129,7 @@ class ColumnReader final : public RecordReader {
       if (IsAmbiguous(fields)) {
         return Error(
             "it may be a header or a record: pass --header if it names the columns, or --no-header "
-            "if it is a record");
+            "if it is a record; if it is a title, delete it");
       }
       if (may_be_dump_ || !NamesKeyAndValue(fields)) return false;
     }

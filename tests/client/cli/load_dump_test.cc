@@ -170,6 +170,7 @@ TEST_F(LoadDumpTest, AnAmbiguousFirstRowIsRefusedUntilAFlagDecides) {
   }
   EXPECT_THAT(Load("d", "pear,green\napple,red\n"), HasSubstr("--no-header"));
   EXPECT_EQ(Load("d", "pear,green\napple,red\n", {"--no-header"}), "apple=red pear=green");
+  EXPECT_THAT(Load("d", "Price list,\na,1\n"), HasSubstr("if it is a title, delete it"));
   EXPECT_EQ(Load("d", "pear,green\n"), "pear=green");
   EXPECT_EQ(Load("d", "user:2,Bo\nuser:1,Al\n"), "user:1=Al user:2=Bo");
   EXPECT_EQ(messages_, "");
@@ -177,8 +178,8 @@ TEST_F(LoadDumpTest, AnAmbiguousFirstRowIsRefusedUntilAFlagDecides) {
 }
 
 TEST_F(LoadDumpTest, AHeaderBelowTheFirstRowIsRefused) {
-  for (const char* text :
-       {"May\t2024\nvalue\tkey\n1\ta\n", "May,\nkey,value\na,1\n", "May,\nsku,price\na,1\n"}) {
+  for (const char* text : {"May\t2024\nvalue\tkey\n1\ta\n", "May 2024,\nkey,value\na,1\n",
+                           "May 2024,\nsku,price\na,1\n"}) {
     EXPECT_THAT(Load("d", text), HasSubstr("line 2: it may be a header or a record"));
   }
   EXPECT_EQ(Load("d", "a,1\nkey,value\n"), "a=1 key=value");

@@ -187,7 +187,7 @@ TEST(RecordReaderTest, AHeaderNamesTheColumns) {
     EXPECT_EQ(all.pairs, rows) << text;
   }
   EXPECT_THAT(
-      Read(toolkit::RecordFormat::kCsv, "Report of May,\n,\nkey,value\na,1\n").status.ToString(),
+      Read(toolkit::RecordFormat::kCsv, "Report of 2024,\n,\nkey,value\na,1\n").status.ToString(),
       HasSubstr("line 3: it may be a header or a record"));
   EXPECT_EQ(Read(toolkit::RecordFormat::kCsv, "a,1\nkey,value\n").pairs.back(),
             (TimedPair{"key", "value"}));
