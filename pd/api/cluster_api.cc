@@ -1,13 +1,12 @@
 #include "pd/api/cluster_api.h"
 
+#include <re2/re2.h>
+
 #include <algorithm>
 #include <string>
 #include <utility>
-#include <vector>
 
-#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_split.h"
 #include "common/base/bytes.h"
 #include "pd/api/barrier_change.h"
 #include "pd/api/store_options.h"
@@ -51,23 +50,11 @@ absl::Status CheckStore(const metapb::Store& store) {
 }
 
 absl::Status CheckStoreVersion(const std::string& version) {
-  if (version.empty()) return absl::OkStatus();
-  const absl::Status bad = absl::InvalidArgumentError(
-      absl::StrCat("version \"", version, "\" is not of the form 1.2.3 or 1.2.3-suffix"));
-  std::string_view text = version;
-  if (text.front() == 'v') text.remove_prefix(1);
-  // What follows a dash or a plus is free.
-  text = text.substr(0, text.find_first_of("-+"));
-  const std::vector<std::string> parts = absl::StrSplit(ToAbsl(text), '.');
-  if (parts.size() != 3) return bad;
-  for (const std::string& part : parts) {
-    if (part.empty() || part.size() > 9 || !std::all_of(part.begin(), part.end(), [](char c) {
-          return absl::ascii_isdigit(static_cast<unsigned char>(c));
-        })) {
-      return bad;
-    }
+  if (version.empty() || RE2::FullMatch(version, R"((?s)v?\d{1,9}(\.\d{1,9}){2}([-+].*)?)")) {
+    return absl::OkStatus();
   }
-  return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      absl::StrCat("version \"", version, "\" is not of the form 1.2.3 or 1.2.3-suffix"));
 }
 
 void FinishUnregistered(const absl::Status& status, pdpb::ResponseHeader* header, rpc::Done done) {

@@ -75,18 +75,10 @@ void OperatorApi::StartOperator(const steering::v1::StartOperatorRequest& reques
   auto state = guard_->EnterWithRegions(request.header(), response->mutable_header(), done);
   if (state == nullptr) return;
   absl::StatusOr<Operator> op = PlanRequested(*state, request);
-  absl::Status status = op.status();
-  const uint32_t ids = status.ok() ? WantedIds(*op) : 0;
-  if (status.ok() && ids == 0) {
-    status = Start(*state, *std::move(op), response->mutable_operator_());
-    if (status.ok()) Audit(*state, request, response->operator_());
-  }
-  if (!status.ok()) return FinishWithError(status, response->mutable_header(), std::move(done));
-  if (ids == 0) return std::move(done)(absl::OkStatus());
-  // Allocated after the plan, so above every id that the region has. An operator that was started
-  // is not here any more. NOLINTNEXTLINE(bugprone-use-after-move)
-  state->ids->Allocate(ids, [this, state, &request, op = *std::move(op), response,
-                             done = std::move(done)](absl::StatusOr<uint64_t> first) mutable {
+  if (!op.ok()) return FinishWithError(op.status(), response->mutable_header(), std::move(done));
+  const uint32_t ids = WantedIds(*op);
+  auto start = [this, state, &request, op = *std::move(op), response,
+                done = std::move(done)](absl::StatusOr<uint64_t> first) mutable {
     absl::Status status = first.status();
     if (status.ok()) {
       uint64_t next = *first;
@@ -95,7 +87,9 @@ void OperatorApi::StartOperator(const steering::v1::StartOperatorRequest& reques
       if (status.ok()) Audit(*state, request, response->operator_());
     }
     FinishWithError(status, response->mutable_header(), std::move(done));
-  });
+  };
+  // The ids are allocated after the plan, so they are above every id that the region has.
+  ids == 0 ? start(0) : state->ids->Allocate(ids, std::move(start));
 }
 
 void OperatorApi::GetOperatorPreview(const steering::v1::StartOperatorRequest& request,

@@ -67,6 +67,14 @@ absl::Status CheckGroup(const wire::ResourceGroup& group) {
   return absl::OkStatus();
 }
 
+template <typename Response>
+SharedKeys::OnChanged Confirm(Response* response, rpc::Done done) {
+  return [response, done = std::move(done)](const auto& events) mutable {
+    if (events.ok()) response->set_body(kDone);
+    std::move(done)(events.status());
+  };
+}
+
 // Null: there is none.
 const wire::ResourceGroup* FindIn(const std::vector<wire::ResourceGroup>& groups,
                                   const std::string& name) {
@@ -179,12 +187,7 @@ void ResourceGroupApi::Save(const google::protobuf::Message& request, const Grou
   SharedKeys::Changes changes;
   changes.add_changes()->set_key(absl::StrCat(PathOf(KeyspaceOf(group)), group.name()));
   changes.mutable_changes(0)->set_value(group.SerializeAsString());
-  keys_->Change(rpc::CallerNoteOf(request), std::move(changes),
-                [response, done = std::move(done)](
-                    const absl::StatusOr<meta::v1::EtcdEvents>& events) mutable {
-                  if (events.ok()) response->set_body(kDone);
-                  std::move(done)(events.status());
-                });
+  keys_->Change(rpc::CallerNoteOf(request), std::move(changes), Confirm(response, std::move(done)));
 }
 
 void ResourceGroupApi::AddResourceGroup(const wire::PutResourceGroupRequest& request,
@@ -216,12 +219,7 @@ void ResourceGroupApi::DeleteResourceGroup(const wire::DeleteResourceGroupReques
   changes.add_changes()->set_key(
       absl::StrCat(PathOf(KeyspaceOf(request)), request.resource_group_name()));
   changes.mutable_changes(0)->set_deletes(true);
-  keys_->Change(rpc::CallerNoteOf(request), std::move(changes),
-                [response, done = std::move(done)](
-                    const absl::StatusOr<meta::v1::EtcdEvents>& events) mutable {
-                  if (events.ok()) response->set_body(kDone);
-                  std::move(done)(events.status());
-                });
+  keys_->Change(rpc::CallerNoteOf(request), std::move(changes), Confirm(response, std::move(done)));
 }
 
 void ResourceGroupApi::AcquireTokenBuckets(const wire::TokenBucketsRequest& request,
