@@ -42,7 +42,7 @@ TEST_F(JsonRequestTest, ABadBodyIsRefusedWithItsCause) {
   const std::pair<std::string, std::string> cases[] = {
       {"", "unexpected end of input"},
       {R"({"zone":})", "JSON, at byte 8"},
-      {R"({"zone":"a"} x)", "expected end of input"},
+      {R"({"zone":"a"} 1)", "expected end of input"},
       {"{\"zone\":\"\xff\"}", "ill-formed UTF-8"},
       {R"({"zone":"a","zone":"b"})", "is given twice"},
       {"[]", "expected a JSON object"},
