@@ -52,7 +52,7 @@ class BundleTest(unittest.TestCase):
         files = bundle(cluster, "--profile", "2s")
         self.assertRegex(files["summary.txt"].decode(),
                          rf"(?s){finding}.*the key \S*{MARKER}/.* is hot.*Store \d+ leads that region")
-        self.assertIn(f'flotilla_pd_health_findings{{server="store {slow_id}",cause="slow_disk"}} 1',
+        self.assertIn(f'flotilla_pd_health_findings{{cause="slow_disk",server="store {slow_id}"}} 1',
                       files["servers/pd-member-pd-1/metrics.txt"].decode())
         for name in "status", "stores", "members", "options", "regions", "operators", "operator-history", "rules", "gc":
             json.loads(files[f"cluster/{name}.json"])

@@ -247,7 +247,7 @@ TEST(CliTest, StatusOfAHealthyCluster) {
   CliHarness cli;
   const CliResult result = cli.Run({"status"});
   EXPECT_EQ(result.code, ExitCode::kOk);
-  EXPECT_THAT(result.out, HasSubstr("3 PD members, 3 stores, 1 region, version 0.1.0\n"));
+  EXPECT_THAT(result.out, HasSubstr("3 PD members, 3 stores, 1 region, version 0.6.0\n"));
   EXPECT_THAT(result.out, HasSubstr("all is well"));
   const Json json = cli.RunJson({"status"});
   EXPECT_TRUE(json.at("healthy").get<bool>());

@@ -40,6 +40,7 @@ absl::Status FakeMembership::Call(std::string_view method, const Message& reques
 }
 
 void FakeMembership::List(membership::v1::GetMembersResponse* response) {
+  response->set_cluster_version("0.6.0");
   for (const MemberDetail& detail : members) *response->add_members() = detail;
   std::erase_if(members,
                 [](const MemberDetail& one) { return one.role() == membership::v1::LEAVING; });

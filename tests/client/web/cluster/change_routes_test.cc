@@ -21,6 +21,7 @@ class ChangeRoutesTest : public ::testing::Test {
 };
 
 TEST_F(ChangeRoutesTest, APreviewChangesNothingAndIsValidUntilTheRegionChanges) {
+  server_.steering().preview->add_steps("transfer the leadership");
   const auto change = [this] {
     const testing::Reply preview = Post("1/transfer-leader/preview", R"({"to":2})");
     return nlohmann::json{{"to", 2}, {"stamp", preview.Json().at("stamp")}}.dump();
