@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "common/base/check.h"
+#include "flotilla/steering.pb.h"
 #include "pd/founding/founding.h"
 #include "pd/service/forwarding.h"
 
@@ -10,6 +11,15 @@ namespace flotilla::sim {
 namespace {
 
 constexpr char kPdDataDir[] = "pd";
+
+// Plans shorten times beyond the limits of the options, which PD could then not describe. Backups
+// need only the options that were set through the API, and the random runs set none.
+struct UnsetOptions {
+  void Get(const steering::v1::GetOptionsRequest& /*request*/,
+           steering::v1::GetOptionsResponse* /*response*/, rpc::Done done) {
+    std::move(done)(absl::OkStatus());
+  }
+};
 
 }  // namespace
 
@@ -24,6 +34,7 @@ struct PdNode::Running {
   std::shared_ptr<pd::Founding> founding;
   std::unique_ptr<pd::Replica> replica;
   std::unique_ptr<pd::PdService> service;
+  UnsetOptions options;
   bool has_joined = false;
 };
 
@@ -78,8 +89,8 @@ void PdNode::Start(env::Random random) {
   pd::MakeForwarder({&process.loop, &process.pool, &process.metrics}, running_->replica.get())
       ->Bind(process.server);
   running_->service->Bind(process.server);
-  // Plans shorten times beyond the limits of the options, which PD could then not describe.
-  process.server.AddUnary({"flotilla.steering.v1.Steering/GetOptions", auth::kAllRoles}, nullptr);
+  process.server.Bind({"flotilla.steering.v1.Steering/GetOptions", auth::kAllRoles},
+                      &UnsetOptions::Get, &running_->options);
   StartFounding(random.Fork("founding"));
   place_.fabric->Serve(host(), &process.server);
   place_.network->SetHandler(raft_id(),
