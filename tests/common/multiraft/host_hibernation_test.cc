@@ -84,8 +84,9 @@ TEST_F(HostHibernationTest, HibernatedGroupsExchangeNothingAndStoresOnePulseAnIn
   Start(1);
   int messages = 0;
   int pulses = 0;
+  int probes = 0;
   cluster_->network().SetFilter([&](const net::Envelope& envelope) {
-    ++(net::IsPulse(envelope) ? pulses : messages);
+    ++(net::IsProbe(envelope) ? probes : net::IsPulse(envelope) ? pulses : messages);
     return true;
   });
   cluster_->world().RunFor(seconds(30));
@@ -93,6 +94,8 @@ TEST_F(HostHibernationTest, HibernatedGroupsExchangeNothingAndStoresOnePulseAnIn
   // 100 heartbeat intervals, three stores that tell two others at most; groups do not count.
   EXPECT_GT(pulses, 300);
   EXPECT_LE(pulses, 606);
+  // In every second interval, a probe also takes the connection of the entries.
+  EXPECT_LE(probes, 909);
   EXPECT_TRUE(IsHibernated(1) && IsHibernated(2) && IsHibernated(3));
   for (int region = 1; region <= regions_; ++region) EXPECT_NE(cluster_->LeaderOf(region), 0);
   cluster_->network().SetFilter(nullptr);

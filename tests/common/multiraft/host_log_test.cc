@@ -294,6 +294,8 @@ TEST(HostLogTest, AllLogsTogetherAreBoundedWhileAFollowerIsDown) {
     for (int store = 1; store <= 3; ++store) {
       if (cluster.IsUp(store)) max = std::max(max, cluster.log_engine(store).ApproximateBytes());
     }
+    // Logs are checked only every few ticks, and must grow by less than a quarter meanwhile.
+    cluster.world().RunFor(std::chrono::milliseconds(2));
   }
   EXPECT_LT(max, kMaxTotal * 5 / 4);
   EXPECT_GT(max, kMaxTotal / 2) << "or the limit was not tried";

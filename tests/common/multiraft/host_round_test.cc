@@ -138,7 +138,9 @@ TEST_F(WithheldCommitTest, AReadOnAFollowerGetsACommitAsSoonAsTheLeaderHasApplie
   for (int i = 0; i < 10; ++i) {
     cluster_.process(leader).HoldStage("apply-0", true);
     cluster_.process(leader).HoldStage("apply-1", true);
-    ASSERT_FALSE(cluster_.Put(1, "k", std::to_string(i), milliseconds(30)));
+    // A longer stall would make the leader resign.
+    const KvCommand put{KvCommand::Kind::kPut, "k", std::to_string(i)};
+    ASSERT_FALSE(cluster_.Propose(leader, 1, put, milliseconds(30)).ok());
     const auto is_served = std::make_shared<bool>(false);
     multiraft::ReadRequest read;
     read.callback = [is_served](const absl::Status& status) { *is_served = status.ok(); };
