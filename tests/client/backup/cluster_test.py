@@ -279,7 +279,7 @@ class BackupTest(BackupCase):
         self.assertEqual(new.run("placement", "rule", "list").stdout, old.run("placement", "rule", "list").stdout)
         self.assertEqual(new.cli("restore", self.folder, "--only-settings")["settings"], [])
         self.assertIn("has no settings", new.cli("restore", HERE / "format1", "--key-file", HERE / "format1/key",
-                                                          "--only-settings", code=1))
+                                                 "--only-settings", code=1))
 
     def test_the_rule_of_a_missing_keyspace_holds_no_other_setting_up(self):
         old, new = self.enterContext(Cluster()), self.enterContext(Cluster())
