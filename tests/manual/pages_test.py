@@ -23,7 +23,8 @@ class PagesTest(unittest.TestCase):
     def test_few_options_are_for_users(self):
         names = {name for server in references.SERVERS for name, _, _ in references.options_of(server, "options")}
         self.assertLessEqual(len(names), 26, "a new option is a tunable, unless a user must change it")
-        self.assertLessEqual({"memory.budget", "cpu.budget", "encryption.key-file", "encryption.key-command", "encryption.vault-key"}, names)
+        sources = {"encryption.key-file", "encryption.key-command", "encryption.vault-key"}
+        self.assertLessEqual({"memory.budget", "cpu.budget", *sources}, names)
 
     def test_the_reference_has_every_metric(self):
         listed = set(re.findall(r"`(flotilla_\w+)`", (FOLDER / "metrics.md").read_text()))

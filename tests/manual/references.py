@@ -56,7 +56,8 @@ def options_of(program: str, section: str) -> list[tuple[str, str, str]]:
 def tables_of_options(section: str) -> str:
     head = "| option | default; limits | meaning |\n|---|---|---|\n"
     return "\n".join(f"### {section.capitalize()} of {program}\n\n{head}" +
-                     "".join(f"| `{name}` | {cell(limits)} | {cell(meaning)} |\n" for name, limits, meaning in options_of(program, section))
+                     "".join(f"| `{name}` | {cell(limits)} | {cell(meaning)} |\n"
+                             for name, limits, meaning in options_of(program, section))
                      for program in SERVERS)
 
 

@@ -150,7 +150,7 @@ TEST(RecordReaderTest, EveryWayInWhichAFileIsSavedReadsTheSame) {
 }
 
 TEST(RecordReaderTest, AnEncodingIsNamedNotGuessed) {
-  const std::string text = "a\tx\nb\tM\xfcller\n";
+  const std::string text = "a\t1\nb\tM\xfcller\n";
   EXPECT_THAT(Read(toolkit::RecordFormat::kTsv, text).status.ToString(),
               AllOf(HasSubstr("line 2"), HasSubstr("--encoding")));
   EXPECT_EQ(Read({.encoding = "windows-1252"}, text).pairs[1].value, "M\xc3\xbcller");
