@@ -6,6 +6,8 @@
 #include <chrono>
 #include <optional>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "common/base/check.h"
 #include "common/base/log.h"
@@ -156,6 +158,31 @@ TEST_F(LostStoreTest, ADamagedRowStopsTheProcessAndIsNeverServed) {
   EXPECT_NE(cluster_.violations().all().front().find("does not match its checksum"),
             std::string::npos);
   cluster_.violations() = {};
+}
+
+TEST_F(LostStoreTest, AStopInTheMiddleOfARoundAnswersNoProposalTwice) {
+  ASSERT_TRUE(Put("k", "v").ok());
+  StoreNode& leader = store(Leader());
+  engine::MemoryKvEngine& engine = leader.disk().engine;
+  CHECK_OK(engine.Flush());
+  const auto row = engine.FlushedKeys().front();
+  engine.Damage(row.first, row.second, 3);
+  std::vector<int> answers(2);
+  for (int& count : answers) {
+    multiraft::Proposal proposal;
+    proposal.command = "refused for its term";
+    proposal.term = Term(1000);
+    proposal.callback = [&, count = &count](const absl::StatusOr<multiraft::Applied>&) {
+      // The second refusal reads the damaged row, which ends the process on the spot.
+      if (++*count == 1 && count == &answers.back())
+        engine.Get(row.first, row.second).IgnoreError();
+    };
+    leader.core().host().Propose(cluster_.Led().front()->region.id(), std::move(proposal));
+  }
+  ASSERT_TRUE(cluster_.world().RunUntil([&] { return answers.back() > 0; }, seconds(1)));
+  EXPECT_TRUE(absl::IsDataLoss(leader.death())) << leader.death();
+  leader.Kill(testing::CrashMoment::kBetweenSteps);
+  EXPECT_EQ(answers, (std::vector{1, 1}));
 }
 
 TEST_F(LostStoreTest, ADamagedLogIsRefusedAtTheStart) {

@@ -6,7 +6,6 @@
 
 #include <optional>
 #include <set>
-#include <vector>
 
 #include "common/errors/region_error.h"
 #include "common/multiraft/host_metrics.h"
@@ -248,28 +247,6 @@ TEST(HostTest, StoppingLeavesAppendedProposalsUndetermined) {
   ASSERT_TRUE(waiting.has_value());
   EXPECT_FALSE(waiting->ok());
   EXPECT_FALSE(errors::IsUndetermined(*waiting)) << *waiting;
-}
-
-TEST(HostTest, AStopInTheMiddleOfARoundAnswersNoProposalTwice) {
-  SimCluster cluster({.seed = 10});
-  const int leader = cluster.WaitForLeader(1);
-  ASSERT_NE(leader, 0);
-  std::vector<int> answers(2);
-  for (int& count : answers) {
-    multiraft::Proposal proposal;
-    proposal.command = "refused for its term";
-    proposal.term = Term(1000);
-    proposal.callback = [&, count = &count](const absl::StatusOr<multiraft::Applied>&) {
-      ++*count;
-      if (count != &answers.back() || cluster.process(leader).stopped()) return;
-      cluster.process(leader).Stop();
-      throw ProcessEnded();
-    };
-    cluster.store(leader).host().Propose(RegionId(1), std::move(proposal));
-  }
-  ASSERT_TRUE(cluster.world().RunUntil([&] { return answers.back() > 0; }, seconds(1)));
-  cluster.Crash(leader);
-  EXPECT_THAT(answers, ::testing::Each(1));
 }
 
 TEST(HostTest, AFullInboxRefusesRequestsAtOnce) {
