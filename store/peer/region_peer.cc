@@ -407,7 +407,9 @@ bool RegionPeer::MayHibernate() const {
 void RegionPeer::OnTick() {
   if (destroying_) return;
   published_->ShowLog(handle_->node().commit(), handle_->applied());
-  snapshots_.DropUntaken();
+  // Raft hands over a snapshot that it has accepted only at the end of the round, after this tick.
+  const raft::RawNode& node = handle_->node();
+  if (!node.HasReady() || node.commit() <= handle_->applied()) snapshots_.DropUntaken();
   AdvanceMerge();
   if (destroying_) return;
   const env::Instant now = now_ = env_.clock->Now();

@@ -237,10 +237,22 @@ TEST(MessageFaultsTest, ASnapshotTakesNoRangeThatAnotherOneHasTaken) {
   add.mutable_change_peer()->mutable_peer()->set_role(metapb::Learner);
   cluster.Instruct(Key(0), add);
   const RegionId parent(StoreCluster::kFirstRegion);
-  ASSERT_TRUE(cluster.RunUntil([&] {
+  const auto has_snapshot = [&] {
     const auto log = cluster.log_engine(4).Load(parent);
     return log.ok() && log->last.index > Index(10);
-  })) << "the snapshot is in its log";
+  };
+  // In each round of its raft worker a tick follows the messages, and must not free the range.
+  for (int i = 0; !has_snapshot(); ++i) {
+    ASSERT_LT(i, 1000) << "the snapshot is not in its log";
+    cluster.process(4).HoldStage("raft-0", true);
+    cluster.process(4).HoldStage("raft-ticker", true);
+    cluster.world().RunFor(milliseconds(300));
+    cluster.process(4).HoldStage("raft-ticker", false);
+    cluster.world().RunFor(milliseconds(3));
+    cluster.process(4).HoldStage("raft-0", false);
+    ASSERT_TRUE(
+        cluster.RunUntil([&] { return cluster.store(4).host().Queues().inbox_messages == 0; }));
+  }
   // Meanwhile half of that range becomes a region of its own, which wants a peer there too and can
   // give it nothing but a snapshot: its log is cut. Of the split the new peer does not hear.
   cluster.network().SetFilter([parent](const net::Envelope& envelope) {
