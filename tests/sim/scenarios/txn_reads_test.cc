@@ -90,7 +90,9 @@ TEST_F(TxnClusterTest, S32_CommitIsAboveAReadBeforeARestart) {
 
 TEST_F(TxnClusterTest, S32_NewLeaderWithoutPdFallsBackToTwoPhases) {
   const Txn txn = Begin(left_);
-  cluster_->Cut(node(0).host(), cluster_->pd().front()->host());
+  // Otherwise it would reach PD through another store.
+  for (const auto& store : cluster_->stores())
+    cluster_->Cut(store->host(), cluster_->pd().front()->host());
   MoveLeader(left_, node(0));
   kvrpcpb::PrewriteRequest request = txn.OnePhase({left_});
   request.set_max_commit_ts(kMaxTimestamp - 1);

@@ -293,6 +293,8 @@ TEST_F(QuorumLossTest, ItsOwnRemovalIsNotApplied) {
 // As a process that was away rather than dead, and whose disk is whole.
 TEST_F(QuorumLossTest, TheDeadWhoComeBackHearThatTheyAreNoMembers) {
   ASSERT_TRUE(cluster().Put("k", "v"));
+  // Store 1 need not be among the majority that has acknowledged it.
+  cluster().world().RunFor(seconds(1));
   cluster().Crash(1);
   ASSERT_TRUE(cluster().Put("k", "unknown to store 1"));
   Lose(2);

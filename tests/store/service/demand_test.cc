@@ -2,6 +2,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <chrono>
 #include <memory>
 #include <string>
 
@@ -26,6 +27,8 @@ class DemandTest : public ::testing::Test {
   std::string Outcome(Request request) {
     region_.FillContext(request.mutable_context());
     request.mutable_context()->set_request_source(source_);
+    // Each write with history needs a later timestamp.
+    region_.clock.Advance(std::chrono::milliseconds(1));
     Response response;
     bool is_answered = false;
     region_.parts->entrance.Start(
@@ -117,7 +120,7 @@ TEST_F(DemandTest, AFullDiskAndASpentQuotaTakeWhatFreesSpace) {
 
 TEST_F(DemandTest, WhatAddsDataInOrderToFreeSpaceIsBoundedByTheReserve) {
   const std::string with_history("r\x80\0\0k", 5);
-  const std::string large(10 * DirectRegion::kReserve, 'v');
+  const std::string large(300 * kKiB, 'v');
   kvrpcpb::RawPutRequest put;
   put.set_key(with_history);
   put.set_value(large);
