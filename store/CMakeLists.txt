@@ -15,7 +15,7 @@ flotilla_library(store_core SOURCES ${store_sources} DEPS flotilla::base flotill
   flotilla::raft flotilla::net flotilla::engine flotilla::disk flotilla::errors flotilla::tls flotilla::multiraft flotilla::proto
   flotilla::raftlog flotilla::upgrade flotilla::config flotilla::tcp flotilla::http flotilla::transport flotilla::pdclient flotilla::store_snapshot
   flotilla::store_snapshot_grpc flotilla::store_txn flotilla::sqlite flotilla::backup_format ${FLOTILLA_FARMHASH}
-  flotilla::tidb_plan flotilla::jwt flotilla::encryption flotilla::diagnostics nlohmann_json::nlohmann_json)
+  flotilla::tidb_plan flotilla::jwt flotilla::encryption flotilla::diagnostics flotilla::json)
 # These include other headers than the rest, so they are compiled in batches of their own.
 foreach(folder coprocessor import)
   file(GLOB folder_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/*.cc)

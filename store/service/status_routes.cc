@@ -17,6 +17,7 @@
 #include "common/base/log.h"
 #include "common/config/option_set.h"
 #include "common/http/server.h"
+#include "common/json/parse_json.h"
 #include "common/metrics/process.h"
 #include "store/service/inspection_api.h"
 
@@ -203,8 +204,8 @@ http::Response Error(int status, std::string_view message) {
 }
 
 http::Response StatusPages::SetConfig(const http::Request& request) const {
-  const auto body = nlohmann::json::parse(request.body, nullptr, /*allow_exceptions=*/false);
-  const auto is_scalar = [](const nlohmann::json& value) { return value.is_primitive(); };
+  const Json body = ParseJson(request.body, JsonDetail::kMembers).value_or(Json());
+  const auto is_scalar = [](const Json& value) { return value.is_primitive(); };
   if (!body.is_object() || body.empty() || !std::all_of(body.begin(), body.end(), is_scalar)) {
     return Error(400, R"(the body must name options and values, such as {"log.level":"debug"})");
   }
