@@ -3,13 +3,13 @@
 #include <map>
 
 #include "client/sdk/backup_jobs.h"
+#include "client/sdk/pd_call.h"
 #include "client/toolkit/ask_each.h"
 #include "client/toolkit/cluster_health.h"
 #include "client/toolkit/encryption_report.h"
 #include "client/toolkit/gc_notes.h"
 #include "common/base/status_macros.h"
 #include "common/pdclient/leader_finder.h"
-#include "common/pdclient/waiter.h"
 #include "common/rpc/detours.h"
 #include "flotilla/summary.pb.h"
 
@@ -60,10 +60,9 @@ absl::Status LoadSummary(client::Admin& admin, const RegionScope& scope, Cluster
   std::map<std::string, uint64_t> examples;
   RegionSummary& all = state.summary.emplace();
   for (bool has_more = true; has_more;) {
-    pdclient::Waiter<summary::v1::GetRegionsResponse> answer;
-    admin.pd().CallMethod<summary::v1::GetRegionsRequest, summary::v1::GetRegionsResponse>(
-        "flotilla.summary.v1.Summary/GetRegions", request, answer.callback());
-    ASSIGN_OR_RETURN(const auto page, answer.Wait());
+    ASSIGN_OR_RETURN(const auto page,
+                     client::CallPd<summary::v1::GetRegionsResponse>(
+                         &admin.pd(), "flotilla.summary.v1.Summary/GetRegions", request));
     for (const summary::v1::RegionGroup& group : page.groups()) {
       const uint64_t id = group.example().region().id();
       const uint64_t example =
