@@ -19,7 +19,7 @@ void CheckPriorities() {
         is_stalled ? rocksdb::WriteStallCondition::kDelayed : rocksdb::WriteStallCondition::kNormal;
     listener.OnStallConditionsChanged(info);
   };
-  RocksListener data("data", nullptr, nullptr);
+  RocksListener data(nullptr, nullptr);
   data.OnCompactionBegin(nullptr, {});
   EXPECT_EQ(env::ThreadNice(), env::kBackgroundNice);
 
@@ -31,8 +31,8 @@ void CheckPriorities() {
   change(data, "write", false);
   EXPECT_EQ(env::ThreadNice(), env::kBackgroundNice);
   {
-    RocksListener log("log", nullptr, nullptr);
-    std::thread([&] { change(log, "default", true); }).join();
+    RocksListener other(nullptr, nullptr);
+    std::thread([&] { change(other, "default", true); }).join();
     EXPECT_EQ(env::ThreadNice(), normal) << "another engine waits for the same threads";
   }
   EXPECT_EQ(env::ThreadNice(), env::kBackgroundNice) << "that engine was closed";
