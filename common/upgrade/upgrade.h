@@ -7,10 +7,37 @@
 //     Tables need no step: the engine reads format 5, and writes format 6.
 //  3. PD's leader raises the version before it serves, without waiting for absent servers.
 //
-// To raise the floor, raise both constants of common/base/release.h, and delete what compared a
-// version with the newest one, and the three things at the end of this list.
+// To raise the floor, raise both constants of common/base/release.h, and delete the comparisons
+// with kNewestClusterVersion that guard new entries, and the second list below. The tests that fail
+// then name the scripts that have the number too.
 //
-//   pd/meta/cluster_version.h client/sdk/checked_pd_client.cc common/engine/rocks_kv_engine.cc
+// These places serve stored data, and cannot move here. Each is followed by its test.
+//   Entries of old Raft logs, which are replayed:
+//     store/operation/write.cc, erase.cc, fence.cc    StoredEntriesTest
+//     pd/meta/cluster_version.h, with the five checks while applying in etcd_commands.cc and
+//       meta_commands.cc     ClusterVersionTest.OldCommandsHaveTheEffectThatTheyHadAtTheirVersion
+//     pd/meta/keyspace_commands.cc                    tests/pd/api/keyspace_history_test.cc
+//   Tables and data directories:
+//     common/engine/rocks_kv_engine.cc                RocksTableFormatTest
+//     common/engine/space_reclaimer.cc RocksGarbageTest.DeletionsOfRelease010AreMerged
+//     store/peer/unknown_region.h                     SplitReplayTest
+//     store/request/api_reply.h                       tests/store/kv/txn_api_test.cc
+//     pd/data_dir.cc                                  DataDirTest
+//     client/cli/local/local_cluster.h                tests/client/cli/local_cluster_test.cc
+//   PD's metadata:
+//     pd/api/gc_api.cc                                tests/pd/api/gc_api_test.cc
+//     pd/api/barrier_change.cc                        tests/pd/api/users_test.cc
+//   Backups, logs and records of mirrors:
+//     client/backup/mirror.cc                         tests/client/backup/mirror_test.py
+//     client/backup/log_writer.cc                     StoredLogTest
+//     client/backup/replay.cc                         LogTest
+//     client/backup/log_files.cc                      tests/client/backup/choice_test.cc
+//
+// Only the floor's release needs these:
+//     LeaveEmptyDatabase in upgrade.cc                MigrationTest, tests/upgrade/run
+//     common/transport/raft_receiver.cc, reads_packed RaftReceiverTest
+//     pd/meta/member_commands.cc, command_level       MemberMessageTest
+//     client/sdk/checked_pd_client.cc, the wait       tests/client/sdk/checked_pd_client_test.cc
 #ifndef FLOTILLA_COMMON_UPGRADE_UPGRADE_H_
 #define FLOTILLA_COMMON_UPGRADE_UPGRADE_H_
 

@@ -232,7 +232,6 @@ TEST_F(RocksGarbageTest, EstimatesCountLargeValuesAsTheyWereWritten) {
   EXPECT_LT(engine->ApproximateBytes({}), 11'000'000);
 }
 
-// As release 0.1.0 does it, to which a store can go back while the cluster's version allows it.
 TEST_F(RocksGarbageTest, WithoutTheOptionBlobFilesAreReadAndDeleted) {
   std::string value;
   {

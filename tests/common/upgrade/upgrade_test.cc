@@ -132,15 +132,18 @@ std::string ContentsOf(const raftlog::LogEngine& engine) {
 
 class MigrationTest : public ::testing::Test {
  protected:
+  void SetUp() override { WriteOldDirectory(kKiB); }
+  void TearDown() override { fs::remove_all(root_); }
+
   // Logs that are long, truncated, empty after a snapshot, and a tombstone.
-  void SetUp() override {
+  void WriteOldDirectory(size_t entry_bytes) {
     fs::remove_all(root_);
     fs::create_directories(dir_);
-    options_.segment_bytes = kMiB;
+    options_.segment_bytes = 8 * entry_bytes;
     options_.open = [this](const std::string& path) { return disk_.Open(path); };
     raftlog::LogBatch first{{Append(RegionId(1), 2, 1, 25)}};
     for (raft::Entry& entry : first.changes[0].entries) {
-      entry.data = Bytes(std::string(200 * kKiB, static_cast<char>(entry.index.value())));
+      entry.data = Bytes(std::string(entry_bytes, static_cast<char>(entry.index.value())));
     }
     first.changes[0].hard_state = raft::HardState{Term(2), PeerId(5), Index(24)};
     raftlog::LogBatch second{{Append(RegionId(2), 7, 1, 40), {}, {}}};
@@ -158,7 +161,6 @@ class MigrationTest : public ::testing::Test {
     contents_ = ContentsOf(model->engine());
     CHECK_OK(disk::MarkDatabases(disk_, dir_));
   }
-  void TearDown() override { fs::remove_all(root_); }
 
   // As a server starts.
   absl::StatusOr<std::unique_ptr<raftlog::SegmentLogEngine>> Start() {
@@ -193,6 +195,8 @@ class MigrationTest : public ::testing::Test {
 };
 
 TEST_F(MigrationTest, EverythingIsKeptAndThePositionGrows) {
+  // The copy takes several batches.
+  WriteOldDirectory(200 * kKiB);
   const auto log = Start().value();
   EXPECT_EQ(ContentsOf(*log), contents_);
   EXPECT_GT(log->DurablePosition(), position_);
@@ -230,6 +234,7 @@ TEST_F(MigrationTest, ACrashAtAnyStepLosesNothing) {
 }
 
 TEST_F(MigrationTest, AFullDiskChangesNothingAndTheErrorNamesWhatItLacks) {
+  WriteOldDirectory(200 * kKiB);
   const auto before = Files();
   disk_.available = 3 * kMiB;
   EXPECT_THAT(Start().status().ToString(),
