@@ -5,11 +5,11 @@
 #include <algorithm>
 #include <cstdlib>
 #include <limits>
+#include <utility>
 
 #include "absl/strings/str_join.h"
 #include "client/toolkit/byte_text.h"
 #include "client/toolkit/table.h"
-#include "common/pdclient/pd_client.h"
 
 namespace flotilla::toolkit {
 namespace {
@@ -26,13 +26,9 @@ std::string GcSpanText(uint64_t millis) {
   return HumanSeconds(static_cast<int64_t>(millis / 1000));
 }
 
-uint64_t GcAgeMillis(uint64_t timestamp, uint64_t now) {
-  return static_cast<uint64_t>(std::max<int64_t>(0, GcMillis(now) - GcMillis(timestamp)));
-}
-
 bool HoldsForLong(const GcStatus& status, uint64_t timestamp) {
-  return GcAgeMillis(timestamp, status.now()) >
-         status.retention_ms() + std::min(status.retention_ms(), kUsualHoldMs);
+  return std::cmp_greater(AgeMillis(timestamp, status.now()),
+                          status.retention_ms() + std::min(status.retention_ms(), kUsualHoldMs));
 }
 
 GcNote BarrierNote(const GcStatus& status, const pdpb::GCBarrierInfo& barrier) {
@@ -49,7 +45,7 @@ GcNote BarrierNote(const GcStatus& status, const pdpb::GCBarrierInfo& barrier) {
 GcNote ReaderNote(const GcStatus& status) {
   const gc::v1::Reader& reader = status.reader();
   const uint64_t max_ms = status.retention_ms() + status.reader_limit_ms();
-  const uint64_t age_ms = GcAgeMillis(reader.timestamp(), status.now());
+  const uint64_t age_ms = AgeMillis(reader.timestamp(), status.now());
   return {"reader",
           fmt::format("held back by {} that read the snapshot {} ({}) on store {} {} ago. It can "
                       "keep it for another {} (gc.reader-limit)",
@@ -131,14 +127,20 @@ GcNote ClockNote(int64_t lead_ms) {
 
 }  // namespace
 
-int64_t GcMillis(uint64_t timestamp) {
-  return static_cast<int64_t>(timestamp >> pdclient::kTimestampLogicalBits);
+std::string WriteKindName(client::WriteKind kind) {
+  constexpr const char* kNames[] = {"put", "delete", "lock", "rollback", "pessimistic"};
+  static_assert(std::size(kNames) == static_cast<size_t>(client::WriteKind::kPessimisticLock) + 1);
+  return kNames[static_cast<size_t>(kind)];
+}
+
+int64_t AgeMillis(uint64_t timestamp, uint64_t now) {
+  return std::max<int64_t>(0, (client::UnixTimeOf(now) - client::UnixTimeOf(timestamp)).count());
 }
 
 std::string GcTimeText(uint64_t timestamp, uint64_t now) {
-  if (GcMillis(timestamp) == 0) return "-";
-  return fmt::format("{} UTC, {} ago", UtcText(GcMillis(timestamp)),
-                     GcSpanText(GcAgeMillis(timestamp, now)));
+  const int64_t wall_ms = client::UnixTimeOf(timestamp).count();
+  if (wall_ms == 0) return "-";
+  return fmt::format("{} UTC, {} ago", UtcText(wall_ms), GcSpanText(AgeMillis(timestamp, now)));
 }
 
 std::string BarrierExpiryText(const pdpb::GCBarrierInfo& barrier) {
@@ -154,8 +156,9 @@ std::string BarrierCaller(const GcStatus& status, const pdpb::GCBarrierInfo& bar
 const pdpb::GCBarrierInfo* BlockingBarrier(const GcStatus& status) {
   if (status.barriers().empty()) return nullptr;
   const pdpb::GCBarrierInfo& lowest = status.barriers(0);
-  const bool blocks = lowest.barrier_ts() <= status.txn_safe_point() ||
-                      GcAgeMillis(lowest.barrier_ts(), status.now()) > status.retention_ms();
+  const bool blocks =
+      lowest.barrier_ts() <= status.txn_safe_point() ||
+      std::cmp_greater(AgeMillis(lowest.barrier_ts(), status.now()), status.retention_ms());
   return blocks ? &lowest : nullptr;
 }
 

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "client/sdk/admin.h"
+#include "flotilla/client/txn_types.h"
 #include "flotilla/gc.pb.h"
 
 namespace flotilla::toolkit {
@@ -32,9 +33,11 @@ std::string BarrierCaller(const gc::v1::GetStatusResponse& status,
                           const pdpb::GCBarrierInfo& barrier);
 // "never", "in 2 h".
 std::string BarrierExpiryText(const pdpb::GCBarrierInfo& barrier);
+// The kind of a lock or a version, such as "put".
+std::string WriteKindName(client::WriteKind kind);
 
-// The physical part of a timestamp.
-int64_t GcMillis(uint64_t timestamp);
+// Returns 0 for a timestamp that is later than `now`.
+int64_t AgeMillis(uint64_t timestamp, uint64_t now);
 // "2026-03-04 09:12:45 UTC, 10 min ago".
 std::string GcTimeText(uint64_t timestamp, uint64_t now);
 

@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::toolkit {
@@ -29,11 +30,7 @@ bool AreAscendingPairs(const std::vector<std::string>& lines, ByteForm form) {
 
 }  // namespace
 
-std::string_view TrimBlanks(std::string_view text) {
-  const size_t first = text.find_first_not_of(" \t");
-  if (first == text.npos) return "";
-  return text.substr(first, text.find_last_not_of(" \t") - first + 1);
-}
+std::string_view TrimBlanks(std::string_view text) { return Trimmed(text, " \t"); }
 
 RecordLines::RecordLines(const RecordOptions& options, std::istream& in)
     : takes_any_bytes_(options.encoding == kAnyBytes),

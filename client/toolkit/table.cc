@@ -54,15 +54,7 @@ std::string Table::Take() {
   return lines;
 }
 
-std::string WithCommas(uint64_t number) {
-  const std::string digits = std::to_string(number);
-  std::string grouped;
-  for (size_t i = 0; i < digits.size(); ++i) {
-    if (i > 0 && (digits.size() - i) % 3 == 0) grouped.push_back(',');
-    grouped.push_back(digits[i]);
-  }
-  return grouped;
-}
+std::string WithCommas(uint64_t number) { return fmt::to_string(fmt::group_digits(number)); }
 
 std::string Counted(size_t number, std::string_view noun) {
   return fmt::format("{} {}{}", WithCommas(number), noun, number == 1 ? "" : "s");

@@ -205,7 +205,7 @@ class GcRunCommand final : public ResultCommand {
     Result result{{{"done", !patience_.is_none()}},
                   fmt::format("{} up to {} ({} UTC)\n",
                               patience_.is_none() ? "collecting garbage" : "collected garbage",
-                              point, toolkit::UtcText(toolkit::GcMillis(point)))};
+                              point, toolkit::UtcText(client::UnixTimeOf(point).count()))};
     toolkit::AddUint64(result.json, "safe_point", point);
     if (!run.blocker().empty()) {
       result.json["blocker"] = run.blocker();

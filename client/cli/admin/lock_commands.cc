@@ -11,6 +11,7 @@
 
 #include "client/cli/command.h"
 #include "client/cli/option_values.h"
+#include "client/toolkit/gc_notes.h"
 #include "client/toolkit/table.h"
 #include "client/toolkit/tidb_keys.h"
 #include "common/base/status_macros.h"
@@ -23,21 +24,11 @@ namespace {
 using client::LockRecord;
 using client::Timestamp;
 using client::WriteKind;
+using toolkit::WriteKindName;
 
 // A command holds its locks and waiters in memory, so their numbers are limited.
 constexpr uint64_t kMaxLocks = 100'000;
 constexpr uint64_t kMaxWaiters = 10'000;
-
-std::string WriteKindName(WriteKind kind) {
-  constexpr const char* kNames[] = {"put", "delete", "lock", "rollback", "pessimistic"};
-  static_assert(std::size(kNames) == static_cast<size_t>(WriteKind::kPessimisticLock) + 1);
-  return kNames[static_cast<size_t>(kind)];
-}
-
-int64_t LockAgeMs(const LockRecord& lock, Timestamp now) {
-  return std::max<int64_t>(0,
-                           (client::UnixTimeOf(now) - client::UnixTimeOf(lock.start_ts)).count());
-}
 
 std::string LockTimeText(int64_t ms) {
   return ms < 60'000 ? fmt::format("{:.1f} s", static_cast<double>(ms) / 1000)
@@ -48,7 +39,7 @@ Json LockToJson(const Console& console, const LockRecord& lock, Timestamp now) {
   Json json = Json::object();
   toolkit::AddBytes(json, "key", lock.key, console.form);
   toolkit::AddUint64(json, "transaction", lock.start_ts);
-  json["age_ms"] = LockAgeMs(lock, now);
+  json["age_ms"] = toolkit::AgeMillis(lock.start_ts, now);
   json["ttl_ms"] = lock.ttl.count();
   json["kind"] = WriteKindName(lock.kind);
   json["async_commit"] = lock.is_async_commit;
@@ -60,7 +51,8 @@ std::string LockTable(const Console& console, const std::vector<LockRecord>& loc
   toolkit::Table table({"KEY", ">TRANSACTION", ">AGE", ">TTL", "KIND", "PRIMARY"});
   for (const LockRecord& lock : locks) {
     table.AddRow({toolkit::KeyText(lock.key, console.form), std::to_string(lock.start_ts),
-                  LockTimeText(LockAgeMs(lock, now)), LockTimeText(lock.ttl.count()),
+                  LockTimeText(toolkit::AgeMillis(lock.start_ts, now)),
+                  LockTimeText(lock.ttl.count()),
                   WriteKindName(lock.kind) + (lock.is_async_commit ? " (async)" : ""),
                   toolkit::KeyText(lock.primary, console.form)});
   }
@@ -216,7 +208,7 @@ absl::Status DescribeLockOwner(client::TxnClient& client, const LockRecord& lock
   // Only the primary key's TTL is renewed.
   const bool has_primary = primary.lock && primary.lock->start_ts == lock.start_ts;
   const LockRecord& deciding = has_primary ? *primary.lock : lock;
-  const int64_t left_ms = deciding.ttl.count() - LockAgeMs(deciding, now);
+  const int64_t left_ms = deciding.ttl.count() - toolkit::AgeMillis(deciding.start_ts, now);
   if (left_ms >= 0) {
     return describe("running",
                     fmt::format("is running; it expires in {} unless its client renews it",

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/str_join.h"
 #include "client/toolkit/byte_text.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
@@ -120,10 +121,7 @@ absl::StatusOr<LabelConstraint> ParseConstraint(std::string_view text) {
 }
 
 std::string ConstraintText(const LabelConstraint& constraint) {
-  std::string values;
-  for (const std::string& value : constraint.values()) {
-    values += (values.empty() ? "" : ",") + value;
-  }
+  const std::string values = absl::StrJoin(constraint.values(), ",");
   switch (constraint.op()) {
     case LabelConstraint::IN:
       return constraint.key() + "=" + values;

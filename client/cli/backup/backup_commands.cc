@@ -27,8 +27,7 @@ using toolkit::Counted;
 using toolkit::HumanBytes;
 
 std::string TimeOf(const backup::v1::Summary& summary) {
-  return toolkit::UtcText(
-      static_cast<int64_t>(summary.timestamp() >> pdclient::kTimestampLogicalBits));
+  return toolkit::UtcText(client::UnixTimeOf(summary.timestamp()).count());
 }
 
 Json SummaryJson(const backup::v1::Summary& summary) {

@@ -3,7 +3,6 @@
 
 #include <CLI/App.hpp>
 #include <chrono>
-#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -13,8 +12,8 @@
 #include "client/cli/data/kv_keys.h"
 #include "client/cli/data/left_out.h"
 #include "client/cli/option_values.h"
-#include "common/base/mutex.h"
 #include "common/base/status_macros.h"
+#include "common/pdclient/waiter.h"
 #include "flotilla/client/scan_iterator.h"
 
 namespace flotilla::cli {
@@ -31,21 +30,10 @@ constexpr std::chrono::milliseconds kInterruptLatency(100);
 
 // Cancelled: the user interrupted it.
 Page NextPage(ScanPager& pager, ProcessControl& processes) {
-  struct Answer {
-    Mutex mutex;
-    CondVar arrived;
-    std::optional<Page> page ABSL_GUARDED_BY(mutex);
-  };
-  const auto answer = std::make_shared<Answer>();
-  pager.NextPageAsync([answer](Page page) {
-    MutexLock lock(answer->mutex);
-    answer->page.emplace(std::move(page));
-    answer->arrived.NotifyAll();
-  });
+  pdclient::ResultWaiter<Page> page;
+  pager.NextPageAsync(page.callback());
   while (!processes.Pause(env::Duration::zero())) {
-    MutexLock lock(answer->mutex);
-    if (!answer->page.has_value()) answer->arrived.WaitFor(answer->mutex, kInterruptLatency);
-    if (answer->page.has_value()) return *std::move(answer->page);
+    if (page.Await(kInterruptLatency)) return page.Wait();
   }
   return absl::CancelledError("interrupted");
 }

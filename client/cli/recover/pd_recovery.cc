@@ -32,7 +32,6 @@ namespace flotilla::cli {
 namespace {
 
 constexpr env::Duration kRecoveryPause = std::chrono::milliseconds(500);
-constexpr int kTimestampLogicalBits = 18;
 // Milliseconds have 13 digits until the year 2286; timestamps have 18.
 constexpr int64_t kMaxMilliseconds = 10'000'000'000'000;
 constexpr int64_t kFarthestMs = int64_t{366} * 24 * 3600 * 1000;
@@ -370,9 +369,9 @@ absl::StatusOr<int64_t> ParseTimestampFloor(const std::string& text, int64_t now
   int64_t ms = 0;
   const absl::StatusOr<uint64_t> time = toolkit::ParseTime(text, now_ms, toolkit::LocalZone());
   if (absl::SimpleAtoi(text, &ms)) {
-    if (ms >= kMaxMilliseconds) ms = (ms >> kTimestampLogicalBits) + 1;
+    if (ms >= kMaxMilliseconds) ms = (ms >> pdclient::kTimestampLogicalBits) + 1;
   } else if (time.ok()) {
-    ms = static_cast<int64_t>(*time >> kTimestampLogicalBits);
+    ms = client::UnixTimeOf(*time).count();
   } else {
     return absl::InvalidArgumentError(
         fmt::format("--timestamps-above: \"{}\" is neither \"now\" nor a time such as "

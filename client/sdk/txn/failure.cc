@@ -2,8 +2,7 @@
 
 #include <spdlog/fmt/fmt.h>
 
-#include "absl/strings/escaping.h"
-#include "common/base/bytes.h"
+#include "common/base/key_text.h"
 #include "common/base/proto_text.h"
 #include "common/errors/errors.h"
 
@@ -12,18 +11,14 @@ namespace {
 
 using ErrorKind = TxnError::Kind;
 
-std::string QuotedKey(std::string_view key) {
-  constexpr size_t kShownBytes = 128;
-  return fmt::format("\"{}\"{}", absl::CHexEscape(ToAbsl(key.substr(0, kShownBytes))),
-                     key.size() > kShownBytes ? "..." : "");
-}
+std::string ShownKey(std::string_view key) { return QuotedKey(key, /*max_bytes=*/128); }
 
 std::string DescribeConflict(const TxnError& error) {
   const std::string other = error.other_start_ts == 0
                                 ? "another transaction"
                                 : fmt::format("transaction {}", error.other_start_ts);
   return fmt::format(
-      "write conflict on key {}: {} {}; retry transaction {}", QuotedKey(error.key), other,
+      "write conflict on key {}: {} {}; retry transaction {}", ShownKey(error.key), other,
       error.other_commit_ts == 0 ? "holds its lock"
                                  : fmt::format("committed it at {}", error.other_commit_ts),
       error.start_ts);
@@ -31,9 +26,9 @@ std::string DescribeConflict(const TxnError& error) {
 
 std::string DescribeDeadlock(const TxnError& error) {
   std::string text = fmt::format("deadlock on key {}, locked by transaction {}",
-                                 QuotedKey(error.key), error.other_start_ts);
+                                 ShownKey(error.key), error.other_start_ts);
   for (const LockWait& wait : error.wait_chain) {
-    text += fmt::format("; {} waits for {} on {}", wait.waiter, wait.holder, QuotedKey(wait.key));
+    text += fmt::format("; {} waits for {} on {}", wait.waiter, wait.holder, ShownKey(wait.key));
   }
   return fmt::format("{}; retry transaction {}", text, error.start_ts);
 }
@@ -48,13 +43,13 @@ absl::Status WithoutPayload(const TxnError& error) {
       return absl::AbortedError(
           fmt::format("transaction {} lost its lock on key {}: another client rolled it back; "
                       "retry it, with a longer lock_ttl if this recurs",
-                      error.start_ts, QuotedKey(error.key)));
+                      error.start_ts, ShownKey(error.key)));
     case ErrorKind::kLockWaitTimeout:
       return absl::DeadlineExceededError(
-          fmt::format("lock wait timeout: key {} is locked by transaction {}", QuotedKey(error.key),
+          fmt::format("lock wait timeout: key {} is locked by transaction {}", ShownKey(error.key),
                       error.other_start_ts));
     case ErrorKind::kKeyExists:
-      return absl::AlreadyExistsError(fmt::format("key {} already exists", QuotedKey(error.key)));
+      return absl::AlreadyExistsError(fmt::format("key {} already exists", ShownKey(error.key)));
     case ErrorKind::kSnapshotTooOld:
       break;
   }
@@ -89,7 +84,7 @@ absl::Status UnexpectedValue(const KeyCodec& codec, Timestamp start_ts, std::str
   const TxnError error{ErrorKind::kConflict, UserKeyOf(codec, key), start_ts};
   const std::string message =
       fmt::format("conflict on key {}: it does not have the expected value; retry transaction {}",
-                  QuotedKey(error.key), start_ts);
+                  ShownKey(error.key), start_ts);
   return WithTxnError(absl::AbortedError(message), error);
 }
 

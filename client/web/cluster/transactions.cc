@@ -26,28 +26,18 @@ constexpr env::Duration kLongestSurvey = std::chrono::seconds(3);
 constexpr size_t kMaxFailures = 50;
 constexpr int kMaxBarriers = 100;
 
-int64_t AgeMs(Timestamp timestamp, Timestamp now) {
-  return std::max<int64_t>(0, (client::UnixTimeOf(now) - client::UnixTimeOf(timestamp)).count());
-}
-
 std::string ShownKey(const std::string& key) { return toolkit::ShortenKey(toolkit::KeyText(key)); }
-
-const char* KindText(client::WriteKind kind) {
-  constexpr const char* kNames[] = {"put", "delete", "lock", "rollback", "pessimistic"};
-  static_assert(std::size(kNames) == static_cast<size_t>(client::WriteKind::kPessimisticLock) + 1);
-  return kNames[static_cast<size_t>(kind)];
-}
 
 toolkit::Json TransactionToJson(const std::vector<const LockRecord*>& locks, Timestamp now) {
   const LockRecord& first = *locks.front();
   toolkit::Json json{{"start_ts", std::to_string(first.start_ts)},
-                     {"age_ms", AgeMs(first.start_ts, now)},
+                     {"age_ms", toolkit::AgeMillis(first.start_ts, now)},
                      {"locks", locks.size()},
                      {"primary", ShownKey(first.primary)}};
   // Only the TTL of the primary key is renewed.
   for (const LockRecord* lock : locks) {
     if (lock->key != lock->primary) continue;
-    json["expires_in_ms"] = lock->ttl.count() - AgeMs(lock->start_ts, now);
+    json["expires_in_ms"] = lock->ttl.count() - toolkit::AgeMillis(lock->start_ts, now);
   }
   return json;
 }
@@ -55,7 +45,7 @@ toolkit::Json TransactionToJson(const std::vector<const LockRecord*>& locks, Tim
 // Null if it is not set.
 toolkit::Json PointToJson(Timestamp point, Timestamp now) {
   if (client::UnixTimeOf(point).count() == 0) return {};
-  return {{"ts", std::to_string(point)}, {"age_ms", AgeMs(point, now)}};
+  return {{"ts", std::to_string(point)}, {"age_ms", toolkit::AgeMillis(point, now)}};
 }
 
 toolkit::Json BarriersToJson(const gc::v1::GetStatusResponse& status) {
@@ -65,7 +55,7 @@ toolkit::Json BarriersToJson(const gc::v1::GetStatusResponse& status) {
     toolkit::Json json{{"id", ShownKey(barrier.barrier_id())},
                        {"caller", toolkit::BarrierCaller(status, barrier)},
                        {"ts", std::to_string(barrier.barrier_ts())},
-                       {"age_ms", AgeMs(barrier.barrier_ts(), status.now())}};
+                       {"age_ms", toolkit::AgeMillis(barrier.barrier_ts(), status.now())}};
     if (barrier.ttl_seconds() != std::numeric_limits<int64_t>::max()) {
       json["ttl_seconds"] = barrier.ttl_seconds();
     }
@@ -122,8 +112,8 @@ toolkit::Json LocksToJson(const LockSurvey& survey, Timestamp now) {
     by_transaction[lock.start_ts].push_back(&lock);
     json["locks"].push_back({{"key", ShownKey(lock.key)},
                              {"start_ts", std::to_string(lock.start_ts)},
-                             {"age_ms", AgeMs(lock.start_ts, now)},
-                             {"kind", KindText(lock.kind)},
+                             {"age_ms", toolkit::AgeMillis(lock.start_ts, now)},
+                             {"kind", toolkit::WriteKindName(lock.kind)},
                              {"primary", ShownKey(lock.primary)}});
   }
   for (const auto& [start_ts, locks] : by_transaction) {
