@@ -1,5 +1,6 @@
 #include "pd/cluster/region_info.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -21,10 +22,7 @@ const metapb::Peer* RegionInfo::FindPeer(PeerId id) const {
 }
 
 bool RegionInfo::IsPending(PeerId id) const {
-  for (const metapb::Peer& peer : pending_peers) {
-    if (peer.id() == id.value()) return true;
-  }
-  return false;
+  return std::ranges::count(pending_peers, id.value(), &metapb::Peer::id) > 0;
 }
 
 bool RegionInfo::IsDown(PeerId id) const {

@@ -1,21 +1,12 @@
 #include "store/peer/unknown_region.h"
 
+#include <algorithm>
 #include <utility>
 #include <variant>
 
 #include "common/base/log.h"
 
 namespace flotilla::store {
-namespace {
-
-bool IsMember(const metapb::Region& region, PeerId peer) {
-  for (const metapb::Peer& member : region.peers()) {
-    if (member.id() == peer.value()) return true;
-  }
-  return false;
-}
-
-}  // namespace
 
 UnknownRegionAction DecideUnknown(const net::Envelope& envelope, const MessageContext& context,
                                   const RegionState* tombstone, bool range_taken) {
@@ -25,7 +16,8 @@ UnknownRegionAction DecideUnknown(const net::Envelope& envelope, const MessageCo
   if (tombstone != nullptr && message.to <= tombstone->peer_id) {
     // Our peer was removed; if the sender was too, it does not know of either.
     const bool newer = tombstone->region.region_epoch().conf_ver() > envelope.epoch.conf_ver;
-    const bool is_member = IsMember(tombstone->region, message.from);
+    const bool is_member =
+        std::ranges::count(tombstone->region.peers(), message.from.value(), &metapb::Peer::id) > 0;
     if ((is_vote || is_question) && newer && !is_member) return UnknownRegionAction::kTellRemoved;
     const bool knows_position = tombstone->removed_at != raft::EntryId{};
     const bool is_its_vote = is_vote && message.to == tombstone->peer_id;

@@ -1,5 +1,6 @@
 #include "store/snapshot/manifest.h"
 
+#include "absl/algorithm/container.h"
 #include "absl/strings/str_format.h"
 #include "common/base/checksum.h"
 #include "common/base/coding.h"
@@ -19,10 +20,7 @@ bool GetFile(std::string_view& in, SnapshotFile& file) {
   }
   if (cf > UINT8_MAX || file.size_bytes == 0 || file.size_bytes > kMaxFileBytes) return false;
   file.cf = static_cast<engine::ColumnFamily>(cf);
-  for (const engine::ColumnFamily known : engine::kDataColumnFamilies) {
-    if (file.cf == known) return true;
-  }
-  return false;
+  return absl::c_linear_search(engine::kDataColumnFamilies, file.cf);
 }
 
 bool GetId(std::string_view& in, SnapshotId& id) {
