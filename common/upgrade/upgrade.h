@@ -19,7 +19,7 @@
 //     pd/meta/keyspace_commands.cc                    tests/pd/api/keyspace_history_test.cc
 //   Tables and data directories:
 //     common/engine/rocks_kv_engine.cc                RocksTableFormatTest
-//     common/engine/space_reclaimer.cc RocksGarbageTest.DeletionsOfRelease010AreMerged
+//     common/engine/space_reclaimer.cc                RocksGarbageTest
 //     store/peer/unknown_region.h                     SplitReplayTest
 //     store/request/api_reply.h                       tests/store/kv/txn_api_test.cc
 //     pd/data_dir.cc                                  DataDirTest
