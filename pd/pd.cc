@@ -277,7 +277,7 @@ void Pd::Impl::AwaitClusterId() {
   receiver_->SetClusterId(id);
 }
 
-// Before the engines: a directory with a Raft log and no record predates founding records.
+// Before the engines: a directory with a Raft log and no record belongs to a founded cluster.
 absl::Status Pd::Impl::OpenFounding() {
   Founding::Parts parts;
   parts.members = &configured_;

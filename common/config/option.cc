@@ -31,7 +31,6 @@ std::string Wrap(std::string_view text, std::string_view indent) {
 }
 
 std::string DefaultText(const Option& option) {
-  if (option.required) return "required";
   const std::string text = FormatValue(option.kind, option.default_value);
   std::string shown = text.empty() ? "none" : text;
   if (!option.unit.empty()) shown += " " + option.unit;
@@ -42,7 +41,6 @@ std::string DefaultText(const Option& option) {
 std::string Facts(const Option& option) {
   const std::string limits = option.LimitsText();
   std::string facts = DefaultText(option);
-  if (option.required && !option.unit.empty()) facts += "; in " + option.unit;
   return limits.empty() ? facts : facts + "; " + limits;
 }
 

@@ -26,8 +26,6 @@ struct Option {
   // What the number counts ("regions", "percent"); empty when the value carries its own unit.
   std::string unit;
   Kind kind = Kind::kString;
-  // An empty text or list is refused.
-  bool required = false;
   bool is_secret = false;
   Visibility visibility = Visibility::kTunable;
   // The value at declaration.

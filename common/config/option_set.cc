@@ -61,7 +61,6 @@ void OptionSet::AddOption(Option option, Doc doc) {
   option.name = std::move(doc.name);
   option.description = std::move(doc.description);
   option.unit = std::move(doc.unit);
-  option.required = doc.required;
   option.is_secret = doc.is_secret;
   option.visibility = doc.visibility;
   option.default_value = option.get();
@@ -237,12 +236,6 @@ absl::Status OptionSet::ApplyFlags(const std::vector<std::pair<std::string, std:
 }
 
 absl::Status OptionSet::Check() const {
-  for (const Option& option : options_) {
-    if (option.required && FormatValue(option.kind, option.get()).empty()) {
-      return absl::InvalidArgumentError(fmt::format(
-          "{}: is required: give --{} or set it in the --config file", option.name, option.name));
-    }
-  }
   for (const auto& check : checks_) RETURN_IF_ERROR(check());
   return absl::OkStatus();
 }

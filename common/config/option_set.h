@@ -48,7 +48,6 @@ struct Doc {
   std::string description;
   // A number's unit, such as "regions" or "percent". Durations and sizes carry their own.
   std::string unit = "";
-  bool required = false;
   // The page /config does not show its value.
   bool is_secret = false;
   Visibility visibility = Visibility::kTunable;

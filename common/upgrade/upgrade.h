@@ -28,9 +28,10 @@
 //     pd/api/gc_api.cc                                tests/pd/api/gc_api_test.cc
 //     pd/api/barrier_change.cc                        tests/pd/api/users_test.cc
 //   Backups, logs and records of mirrors:
-//     client/backup/mirror.cc                         tests/client/backup/mirror_test.py
+//     client/backup/mirror.cc, toolkit/feed_text.cc   tests/client/backup/mirror_test.py
 //     client/backup/log_writer.cc                     StoredLogTest
 //     client/backup/replay.cc                         LogTest
+//     client/cli/backup/restore_command.cc            tests/client/backup/cluster_test.py
 //     client/backup/log_files.cc                      tests/client/backup/choice_test.cc
 //
 // Only the floor's release needs these:

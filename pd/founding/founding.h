@@ -52,8 +52,8 @@ class Founding : public std::enable_shared_from_this<Founding> {
   // the record could not be written.
   using OnEnd = absl::AnyInvocable<void(absl::Status) &&>;
 
-  // Reads the directory's record, or makes it. `holds_data`: the directory has a Raft log; without
-  // a record it predates founding records, and takes part. A member that is alone always does.
+  // Reads the directory's record, or makes it. A member that is alone makes none, and takes part at
+  // once. So does one whose directory has a Raft log (`holds_data`) and no record.
   static absl::StatusOr<std::shared_ptr<Founding>> Open(Parts parts, bool holds_data,
                                                         env::Random random);
 

@@ -41,7 +41,7 @@ namespace flotilla::pd {
 using Founders = std::map<std::string, uint64_t>;
 
 struct FoundingRecord {
-  // 0: the directory predates founding records.
+  // 0: the member started alone, so its directory has no record.
   uint64_t nonce = 0;
   // Empty, or of all members.
   Founders founders;

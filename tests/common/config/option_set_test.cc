@@ -261,14 +261,6 @@ TEST_F(OptionSetTest, ChecksOfSeveralValuesRunAfterAllWereSet) {
   EXPECT_EQ(ParseError({"--raft.tick=2s", "--raft.election-timeout=20s"}), "no error");
 }
 
-TEST_F(OptionSetTest, ARequiredOptionMustBeGiven) {
-  std::string data;
-  options_.Add(&data, {.name = "data", .description = "Data directory.", .required = true});
-  EXPECT_THAT(ParseError({}), HasSubstr("data: is required"));
-  EXPECT_EQ(*Parse({"--help"}), Action::kHelp);
-  EXPECT_EQ(ParseError({"--data=/x"}), "no error");
-}
-
 TEST_F(OptionSetTest, ANumberAloneIsSecondsInFlagsAndFiles) {
   ASSERT_EQ(TomlError("[raft]\ntick = 0.5\nelection-timeout = 20\n"), "no error");
   EXPECT_EQ(config_.tick, 500ms);
