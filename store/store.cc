@@ -82,6 +82,7 @@ class Store::Impl {
   }
   absl::Status CheckBeforeOpening();
   absl::Status OpenDatabases();
+  std::vector<std::string> PdAddresses() const;
   void KeepCopyOfPd(const StoreIdentity& identity);
   absl::Status OpenEngines();
   absl::Status OpenCore(Release cluster_version);
@@ -164,7 +165,7 @@ absl::Status Store::Impl::Start() {
 // if the old release could not open them afterwards.
 absl::Status Store::Impl::CheckBeforeOpening() {
   if (upgrade::HasOldTables(config_.data_dir + "/data"))
-    return AwaitClusterVersion(base_.pd).status();
+    return AwaitUpgradedPd(base_.pd, PdAddresses(), base_.loop, base_.pool);
   const absl::Status status = upgrade::AskClusterVersion(base_.pd).status();
   return absl::IsFailedPrecondition(status) ? status : absl::OkStatus();
 }
@@ -178,6 +179,12 @@ absl::Status Store::Impl::OpenDatabases() {
   return disk::MarkDatabases(base_.files, config_.data_dir);
 }
 
+std::vector<std::string> Store::Impl::PdAddresses() const {
+  std::vector<std::string> addresses = PdAddressBook::Read(base_.files, config_.data_dir);
+  addresses.insert(addresses.end(), config_.pd.begin(), config_.pd.end());
+  return addresses;
+}
+
 void Store::Impl::KeepCopyOfPd(const StoreIdentity& identity) {
   PdCopy::Parts parts;
   parts.files = &storage_.keys->files();
@@ -185,11 +192,7 @@ void Store::Impl::KeepCopyOfPd(const StoreIdentity& identity) {
   parts.dir = config_.data_dir;
   parts.loop = &base_.loop;
   parts.pool = &base_.pool;
-  parts.addresses = [this] {
-    std::vector<std::string> addresses = PdAddressBook::Read(base_.files, config_.data_dir);
-    addresses.insert(addresses.end(), config_.pd.begin(), config_.pd.end());
-    return addresses;
-  };
+  parts.addresses = [this] { return PdAddresses(); };
   parts.self = DescribeSelf(config_, identity.store_id, base_.clock);
   parts.cluster_id = identity.cluster_id.value();
   parts.find = [this] { return FindIds(*storage_.engine, codec_); };
@@ -239,7 +242,7 @@ absl::Status Store::Impl::OpenEngines() {
 
 absl::Status Store::Impl::OpenCore(Release cluster_version) {
   exchange_ =
-      std::make_unique<Exchange>(base_, storage_.identity, config_,
+      std::make_unique<Exchange>(base_, storage_.identity, config_, cluster_version,
                                  [this](StoreId store_id) { core_->ReportUnreachable(store_id); });
   StoreDependencies dependencies;
   dependencies.codec = &codec_;

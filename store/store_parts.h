@@ -7,6 +7,7 @@
 #include <string>
 #include <utility>
 
+#include "common/base/release.h"
 #include "common/config/cpu_budget.h"
 #include "common/diagnostics/debug_service.h"
 #include "common/disk/disk_reserve.h"
@@ -67,10 +68,16 @@ struct Foundation {
     options.takes_detours = true;
     return options;
   }
-  rpc::AddressResolver Resolver() {
-    return [this](StoreId store_id, absl::AnyInvocable<void(absl::StatusOr<std::string>) &&> done) {
-      pd.GetStore(store_id, [done = std::move(done)](absl::StatusOr<metapb::Store> store) mutable {
+  // A store that was frozen or cut off during a full stop may still run its old program. It would
+  // skip the entries that it does not know, so it gets no message until it has registered again.
+  rpc::AddressResolver Resolver(Release cluster_version) {
+    return [=, this](StoreId id, absl::AnyInvocable<void(absl::StatusOr<std::string>) &&> done) {
+      pd.GetStore(id, [=, done = std::move(done)](absl::StatusOr<metapb::Store> store) mutable {
         if (!store.ok()) return std::move(done)(std::move(store).status());
+        if (const auto release = Release::Parse(store->git_hash());
+            release.has_value() && *release < cluster_version) {
+          return std::move(done)(absl::UnavailableError("it has not been upgraded"));
+        }
         std::move(done)(store->address());
       });
     };
@@ -119,17 +126,17 @@ struct Storage {
 // The stages' threads, and the transport to other stores. Destroyed when no stage runs any more.
 struct Exchange {
   Exchange(Foundation& base, const StoreIdentity& identity, const StoreConfig& config,
-           net::UnreachableHandler on_unreachable)
+           Release cluster_version, net::UnreachableHandler on_unreachable)
       : scheduler(&base.clock),
         connector({identity.store_id, identity.cluster_id}, &base.loop, &base.pool,
-                  base.Resolver()),
+                  base.Resolver(cluster_version)),
         transport({.store_id = identity.store_id,
                    .cluster_id = identity.cluster_id,
                    .backoff = {},
                    .replication_streams = config.raft.workers,
                    .further_loops = base.further_loops.all<rpc::EventLoop>(),
                    .zone = CompressionZone(config)},
-                  &base.loop, &base.pool, base.Resolver(), std::move(on_unreachable),
+                  &base.loop, &base.pool, base.Resolver(cluster_version), std::move(on_unreachable),
                   &base.metrics) {}
 
   env::ThreadScheduler scheduler;

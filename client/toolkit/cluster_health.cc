@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <iterator>
 #include <map>
 #include <set>
 
@@ -357,6 +358,7 @@ std::vector<Problem> Diagnose(const ClusterState& state) {
   std::vector<Problem> problems;
   FindMemberProblems(state, problems);
   FindStoreProblems(state, problems);
+  absl::c_move(FindOutdatedServers(state), std::back_inserter(problems));
   for (const auto& finding : state.health.findings()) {
     if (finding.is_failure())
       problems.push_back({Kind::kOutlier, finding.text(), finding.store_id()});

@@ -217,6 +217,8 @@ std::vector<std::string> DescribeSharedLocations(const ClusterState& state);
 // Which servers run an older release than others, or why the cluster's version stays below what all
 // run, in one sentence; empty: neither. A pure function.
 std::string DescribeUpgrade(const ClusterState& state);
+// The servers that a full stop has left with a release below the cluster's version.
+std::vector<Problem> FindOutdatedServers(const ClusterState& state);
 
 // "up", "up, cordoned", "removing" ...
 std::string StateText(const steering::v1::StoreDetail& store);

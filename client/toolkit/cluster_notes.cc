@@ -227,6 +227,19 @@ std::vector<std::string> DescribeSharedLocations(const ClusterState& state) {
   return notes;
 }
 
+std::vector<Problem> FindOutdatedServers(const ClusterState& state) {
+  std::vector<Problem> problems;
+  const Release version = VersionOf(state);
+  for (const Server& server : ServersOf(state)) {
+    if (server.release >= version) continue;
+    problems.push_back({Problem::Kind::kMixedVersions,
+                        fmt::format("{} gets no data, because it last started with release {}: "
+                                    "restart it with release {} or later",
+                                    server.name, server.release.ToString(), version.ToString())});
+  }
+  return problems;
+}
+
 std::string DescribeUpgrade(const ClusterState& state) {
   const std::vector<Server> servers = ServersOf(state);
   const Release newest = NewestOf(servers);

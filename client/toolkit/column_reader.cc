@@ -57,6 +57,17 @@ bool HasOnlyWords(const Fields& fields) {
   });
 }
 
+// As in "Order #,Total" above "1001,3".
+bool HasDigitsOnlyBelowFirst(const std::vector<std::string>& lines) {
+  const auto has_digit = [](const std::string& line) {
+    return std::ranges::any_of(line, absl::ascii_isdigit);
+  };
+  const auto first = std::ranges::find_if(lines, has_digit);
+  return first != lines.end() && first != lines.begin() &&
+         std::all_of(first, lines.end(),
+                     [&](const std::string& line) { return has_digit(line) || IsBlankLine(line); });
+}
+
 Fields SplitAtTabs(std::string_view line) {
   return absl::StrSplit(ToAbsl(line), absl::MaxSplits('\t', kMaxColumns));
 }
@@ -131,6 +142,8 @@ class ColumnReader final : public RecordReader {
             "it may be a header or a record: pass --header if it names the columns, or --no-header "
             "if it is a record; if it is a title, delete it");
       }
+      if (may_be_dump_ && HasOnlyWords(fields) && HasDigitsOnlyBelowFirst(sample_.lines))
+        AddNote("it was read as a record, as in a dump; pass --header if it names the columns");
       if (may_be_dump_ || !NamesKeyAndValue(fields)) return false;
     }
     RETURN_IF_ERROR(TakeHeader(fields));
@@ -142,7 +155,10 @@ class ColumnReader final : public RecordReader {
   bool IsAmbiguous(const Fields& fields) const {
     if (sample_.lines.size() == 1) return false;
     if (NamesKeyAndValue(fields)) return may_be_dump_;
-    return !may_be_dump_ && options_.form != ByteForm::kHex && HasOnlyWords(fields);
+    if (may_be_dump_ || options_.form == ByteForm::kHex) return false;
+    return HasOnlyWords(fields) ||
+           (std::ranges::none_of(absl::StrJoin(fields, ""), absl::ascii_isdigit) &&
+            HasDigitsOnlyBelowFirst(sample_.lines));
   }
 
   // True: it repeats the header, as in files that were joined.

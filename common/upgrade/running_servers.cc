@@ -12,6 +12,31 @@
 #include "flotilla/membership.pb.h"
 
 namespace flotilla::upgrade {
+namespace {
+
+// Whether each server runs at least this release. Those that do not answer are left out.
+std::map<std::string, bool> AskReleases(const std::vector<std::string>& addresses,
+                                        rpc::EventLoop& loop, rpc::ChannelPool& pool) {
+  using debug::v1::GetReleaseResponse;
+  rpc::CallOptions options;
+  options.timeout = std::chrono::seconds(3);
+  std::map<std::string, pdclient::Waiter<GetReleaseResponse>> waiters;
+  for (const std::string& address : addresses) {
+    if (waiters.contains(address)) continue;
+    rpc::CallUnary<GetReleaseResponse>(
+        &loop, pool.Get(address), "flotilla.debug.v1.Debug/GetRelease",
+        debug::v1::GetReleaseRequest(), options, waiters[address].callback());
+  }
+  std::map<std::string, bool> answers;
+  for (auto& [address, waiter] : waiters) {
+    const absl::StatusOr<GetReleaseResponse> answer = waiter.Wait();
+    if (!answer.ok() && !absl::IsUnimplemented(answer.status())) continue;
+    answers[address] = answer.ok() && Release::Parse(answer->release()) >= kNewestClusterVersion;
+  }
+  return answers;
+}
+
+}  // namespace
 
 absl::StatusOr<Release> AskClusterVersion(pdclient::PdClient& pd) {
   using membership::v1::GetMembersResponse;
@@ -25,24 +50,23 @@ absl::StatusOr<Release> AskClusterVersion(pdclient::PdClient& pd) {
   return Release::Parse(answer.cluster_version()).value_or(kOldestClusterVersion);
 }
 
+absl::Status CheckPdIsUpgraded(pdclient::PdClient& pd, const std::vector<std::string>& members,
+                               rpc::EventLoop& loop, rpc::ChannelPool& pool) {
+  absl::Status status = AskClusterVersion(pd).status();
+  if (status.ok() || absl::IsFailedPrecondition(status)) return status;
+  for (const auto& [address, is_new] : AskReleases(members, loop, pool)) {
+    if (is_new) return absl::OkStatus();
+  }
+  return status;
+}
+
 absl::Status CheckAllStopped(const std::map<std::string, std::string>& names, rpc::EventLoop& loop,
                              rpc::ChannelPool& pool) {
-  using debug::v1::GetReleaseResponse;
-  rpc::CallOptions options;
-  options.timeout = std::chrono::seconds(3);
-  std::map<std::string, pdclient::Waiter<GetReleaseResponse>> waiters;
-  for (const auto& [address, name] : names) {
-    rpc::CallUnary<GetReleaseResponse>(
-        &loop, pool.Get(address), "flotilla.debug.v1.Debug/GetRelease",
-        debug::v1::GetReleaseRequest(), options, waiters[address].callback());
-  }
+  std::vector<std::string> addresses;
+  for (const auto& [address, name] : names) addresses.push_back(address);
   std::vector<std::string> older;
-  for (auto& [address, waiter] : waiters) {
-    const absl::StatusOr<GetReleaseResponse> answer = waiter.Wait();
-    if (answer.ok() ? Release::Parse(answer->release()) < kNewestClusterVersion
-                    : absl::IsUnimplemented(answer.status())) {
-      older.push_back(absl::StrCat(names.at(address), " at ", address));
-    }
+  for (const auto& [address, is_new] : AskReleases(addresses, loop, pool)) {
+    if (!is_new) older.push_back(absl::StrCat(names.at(address), " at ", address));
   }
   if (older.empty()) return absl::OkStatus();
   return absl::FailedPreconditionError(

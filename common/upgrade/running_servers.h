@@ -6,6 +6,7 @@
 
 #include <map>
 #include <string>
+#include <vector>
 
 #include "absl/status/statusor.h"
 #include "common/base/release.h"
@@ -18,6 +19,11 @@ namespace flotilla::upgrade {
 // Asks PD's leader. FailedPrecondition, with the remedy: the version is below the floor.
 // Unavailable: no leader has answered within two seconds.
 absl::StatusOr<Release> AskClusterVersion(pdclient::PdClient& pd);
+
+// Like AskClusterVersion, but a PD without a leader will do if one of `members` runs this release.
+// That member has seen the old servers stop, and may need the stores' reports to be recovered.
+absl::Status CheckPdIsUpgraded(pdclient::PdClient& pd, const std::vector<std::string>& members,
+                               rpc::EventLoop& loop, rpc::ChannelPool& pool);
 
 // FailedPrecondition, with the remedy: one of the servers runs an earlier release than this
 // program. `names` has their addresses as keys. A server that does not answer counts as stopped.

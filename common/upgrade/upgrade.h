@@ -5,7 +5,8 @@
 //     store asks PD's leader. A PD member asks all servers in its metadata (pd/full_stop.h).
 //  2. Migrate converts the files, before the engines open. It may be interrupted at any step.
 //     Tables need no step: the engine reads format 5, and writes format 6.
-//  3. PD's leader raises the version before it serves, without waiting for absent servers.
+//  3. PD's leader raises the version before it serves, without waiting for absent servers. Those
+//     get no messages until they run this release (Resolver in store/store_parts.h).
 //
 // To raise the floor, raise both constants of common/base/release.h, and delete the comparisons
 // with kNewestClusterVersion that guard new entries, and the second list below. The tests that fail

@@ -3,6 +3,7 @@
 #include <re2/re2.h>
 
 #include <algorithm>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -12,12 +13,19 @@
 #include "pd/api/store_options.h"
 #include "pd/gc/gc_rules.h"
 #include "pd/leader/gc_status.h"
+#include "pd/meta/cluster_version.h"
 
 namespace flotilla::pd {
 namespace {
 
 constexpr char kClusterVersion[] = "8.5.0";
 constexpr size_t kMaxAddressBytes = 512;
+
+// Only a full stop raises the version past a store. If it still runs, it must not get replicas.
+absl::Status CheckUpgraded(const LeaderState& state, const std::optional<StoreInfo>& store) {
+  if (!store.has_value()) return absl::OkStatus();
+  return CheckStoreRelease(store->meta, /*is_ours=*/false, state.version);
+}
 
 absl::Status CheckFirstRegion(const metapb::Store& store, const metapb::Region& region) {
   if (!region.start_key().empty() || !region.end_key().empty()) {
@@ -183,6 +191,8 @@ void ClusterApi::StoreHeartbeat(const pdpb::StoreHeartbeatRequest& request,
   if (store.has_value() && (store->meta.physically_destroyed() || store->IsTombstone())) {
     // The store stops by itself when it gets this response.
     response->set_state(metapb::Removed);
+  } else if (const absl::Status old = CheckUpgraded(*state, store); !old.ok()) {
+    SetHeaderError(response->mutable_header(), pdpb::INCOMPATIBLE_VERSION, FromAbsl(old.message()));
   } else if (const absl::Status status = state->cluster.OnStoreHeartbeat(request.stats());
              !status.ok()) {
     SetHeaderError(response->mutable_header(), pdpb::UNKNOWN, FromAbsl(status.message()));

@@ -234,7 +234,8 @@ void Leadership::Lead(const meta::v1::ClusterMeta& cluster) {
   }
   state->directive_source.Refresh();
   if (VersionOf(cluster) < kOldestClusterVersion) {
-    const std::string version = HighestVersion(state->directives.Get()->config).ToString();
+    // A hold would keep no way back open, because the data are migrated.
+    const std::string version = kNewestClusterVersion.ToString();
     LOG_INFO("PD leader: raising the cluster version to {} after a full stop", version);
     meta::v1::Command command;
     command.mutable_raise_cluster_version()->set_version(version);

@@ -167,7 +167,14 @@ MetaCommands::ResultOr MetaCommands::Do(const meta::v1::RaiseClusterVersion& com
   }
   meta::v1::ClusterMeta cluster = Cluster();
   if (*version <= VersionOf(cluster)) return meta::v1::Result();
-  if (!command.after_full_stop()) {
+  if (command.after_full_stop()) {
+    // Stores and clients recognize an old store by its recorded release.
+    for (metapb::Store& store : MustRead(reader_->Stores())) {
+      if (!store.git_hash().empty()) continue;
+      store.set_git_hash(replayed::kUnrecorded.ToString());
+      Put(StoreKey(store.id()), store);
+    }
+  } else {
     // Again: a server may have registered since the leader looked.
     RETURN_IF_ERROR(CheckRelease(FindOldest(*reader_, {*version, ""}), *version));
   }

@@ -153,9 +153,12 @@ void SetCluster(const pdrecovery::v1::Order& order, Pairs& pairs) {
   cluster.set_cluster_id(order.cluster_id());
   if (cluster.created_at_ms() == 0) cluster.set_created_at_ms(order.recovered_at_ms());
   cluster.set_bootstrapped(true);
-  // The stores run, so this is no full stop: the leader raises it further once all of them allow
-  // it.
-  if (!IsSupported(cluster.cluster_version()))
+  // The leader takes a version below the floor for a full stop, and raises it to its own release.
+  // That would shut out running stores of the floor's release.
+  const auto is_older = [](const metapb::Store& store) {
+    return Release::Parse(store.git_hash()) < kNewestClusterVersion;
+  };
+  if (!IsSupported(cluster.cluster_version()) && std::ranges::any_of(order.stores(), is_older))
     cluster.set_cluster_version(kOldestClusterVersion.ToString());
   cluster.set_recovered_at_ms(order.recovered_at_ms());
   pdrecovery::v1::Limits limits = LimitsOf(cluster);

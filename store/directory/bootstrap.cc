@@ -312,6 +312,13 @@ absl::StatusOr<Release> AwaitClusterVersion(pdclient::PdClient& pd) {
       "the cluster's version", [&pd](auto done) { done(upgrade::AskClusterVersion(pd)); });
 }
 
+absl::Status AwaitUpgradedPd(pdclient::PdClient& pd, const std::vector<std::string>& members,
+                             rpc::EventLoop& loop, rpc::ChannelPool& pool) {
+  return AskUntilAnswered<absl::Status>("the cluster's version", [&](auto done) {
+    done(upgrade::CheckPdIsUpgraded(pd, members, loop, pool));
+  });
+}
+
 absl::Status FetchRights(const RightsFollower& follower, pdclient::PdClient& pd) {
   return AskUntilAnswered<absl::Status>("users and grants",
                                         [&](auto done) { follower.Ask(pd, std::move(done)); });

@@ -15,6 +15,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -76,6 +77,9 @@ absl::Status EnsureClusterBootstrapped(engine::KvEngine& engine, pdclient::PdCli
 
 // Retries until PD answers. FailedPrecondition, with the remedy: the version is below the floor.
 absl::StatusOr<Release> AwaitClusterVersion(pdclient::PdClient& pd);
+// Retries upgrade::CheckPdIsUpgraded until PD answers.
+absl::Status AwaitUpgradedPd(pdclient::PdClient& pd, const std::vector<std::string>& members,
+                             rpc::EventLoop& loop, rpc::ChannelPool& pool);
 
 // Calls of PD that start-up depends on: retried until PD answers.
 absl::StatusOr<ClusterId> WaitForPd(pdclient::PdClient& pd);

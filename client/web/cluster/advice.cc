@@ -74,7 +74,7 @@ constexpr Advice kAdvice[] = {
      "Wait until PD has moved its replicas, or cancel the removal:",
      "store remove {store} --cancel", "Show scheduling", "#/scheduling"},
     {ProblemKind::kMixedVersions, false, "An upgrade is under way or was interrupted.",
-     "Upgrade the remaining stores, one at a time.", "store list"},
+     "Upgrade the remaining servers, one at a time.", "store list"},
     {ProblemKind::kStoreShortage, false, "Each replica of a region needs a store of its own.",
      "Add stores, or lower the number of replicas.", "placement rule list", "Open the option",
      "#/settings?filter=schedule.max-replicas"},

@@ -162,8 +162,10 @@ TEST_F(LoadDumpTest, AnAmbiguousFirstRowIsRefusedUntilAFlagDecides) {
   EXPECT_THAT(Load("d", sorted), HasSubstr("line 1: it may be a header or a record"));
   EXPECT_EQ(Load("d", sorted, {"--header"}), "user=Ann");
   EXPECT_EQ(Load("d", sorted, {"--no-header"}), "key=value user=Ann");
-  for (const char* text : {"id,name\na,1\n", "sku,price\na,1\n", "Part name;Größe\r\na;1\r\n",
-                           "sku\tunit_price\na\t1\n", "\"sku\",\"price\"\na,1\n"}) {
+  for (const char* text :
+       {"id,name\na,1\n", "sku,price\na,1\n", "Part name;Größe\r\na;1\r\n",
+        "sku\tunit_price\na\t1\n", "\"sku\",\"price\"\na,1\n", "Order #,Total\na,1\n",
+        "Name,Unit Price ($)\na,1\n\n", "sep=;\nNo.;Amount (EUR)\na;1\n"}) {
     EXPECT_THAT(Load("d", text), AllOf(HasSubstr("line 1: it may be a header or a record"),
                                        HasSubstr("--header"), HasSubstr("--no-header")));
     EXPECT_EQ(Load("d", text, {"--header"}), "a=1") << text;
@@ -174,6 +176,8 @@ TEST_F(LoadDumpTest, AnAmbiguousFirstRowIsRefusedUntilAFlagDecides) {
   EXPECT_EQ(Load("d", "pear,green\n"), "pear=green");
   EXPECT_EQ(Load("d", "user:2,Bo\nuser:1,Al\n"), "user:1=Al user:2=Bo");
   EXPECT_EQ(messages_, "");
+  EXPECT_EQ(Load("d", "id\tprice\nsku1\t3\n"), "id=price sku1=3");
+  EXPECT_THAT(messages_, HasSubstr("line 1: it was read as a record, as in a dump; pass --header"));
   EXPECT_EQ(Load("d", "ab\tcd\n61\t62\n", {"--hex"}), "a=b \xab=\xcd");
 }
 

@@ -194,12 +194,24 @@ TEST_F(ClusterVersionTest, AfterAFullStopItRisesBeforePdServesAndWaitsForNoStore
   EXPECT_EQ(Start(4, kThis).type(), pdpb::OK);
 }
 
-TEST_F(ClusterVersionTest, AHeldVersionRisesOnlyToTheFloor) {
+TEST_F(ClusterVersionTest, AFullStopEndsAHoldBecauseThereIsNoWayBack) {
   GoBelowTheFloor();
   BecomeLeader(Term(6));
   RunFor(kAWhile);
-  EXPECT_EQ(Version(), kFloor);
+  EXPECT_EQ(Version(), kThis);
   EXPECT_EQ(Start(4, "").type(), pdpb::INCOMPATIBLE_VERSION);
+}
+
+TEST_F(ClusterVersionTest, AStoreThatRanThroughAFullStopIsRefusedUntilItIsUpgraded) {
+  GoBelowTheFloor();
+  BecomeLeader(Term(6));
+  RunFor(kAWhile);
+  pdpb::StoreHeartbeatRequest beat;
+  beat.mutable_stats()->set_store_id(4);
+  EXPECT_THAT(Call(cluster_api_, &ClusterApi::StoreHeartbeat, beat).header().error().message(),
+              HasSubstr("start release 0.6.0 or later"));
+  ASSERT_EQ(Start(4, kThis).type(), pdpb::OK);
+  EXPECT_FALSE(Call(cluster_api_, &ClusterApi::StoreHeartbeat, beat).header().has_error());
 }
 
 TEST_F(ClusterVersionTest, OldCommandsHaveTheEffectThatTheyHadAtTheirVersion) {

@@ -181,11 +181,16 @@ TEST_F(RecoveryPlanTest, TheClustersVersionIsKept) {
 }
 
 // The leader would take a lower version for a full stop, and raise it above the running stores'.
-TEST_F(RecoveryPlanTest, TheVersionIsAtLeastTheFloorAndOlderStoresAreRefused) {
+TEST_F(RecoveryPlanTest, StoresOfTheFloorsReleaseKeepTheVersionThereAndOlderOnesAreRefused) {
   UseDisk(MakeState(100, "disk"));
   RefreshCopyRequest& report = Report(1, MakeState(90, "copy"));
-  EXPECT_EQ(Get<meta::v1::ClusterMeta>(State(), std::string(kClusterKey)).cluster_version(),
-            "0.5.0");
+  const auto version = [this] {
+    return Get<meta::v1::ClusterMeta>(State(), std::string(kClusterKey)).cluster_version();
+  };
+  report.mutable_store()->set_git_hash("0.6.0");
+  EXPECT_EQ(version(), "") << "it is a full stop";
+  report.mutable_store()->set_git_hash("0.5.0");
+  EXPECT_EQ(version(), "0.5.0");
   report.mutable_store()->set_git_hash("0.4.0");
   EXPECT_THAT(Plan().refusal(), HasSubstr("store 1 runs release 0.4.0"));
 }
