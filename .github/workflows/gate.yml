@@ -19,8 +19,12 @@ jobs:
       options: --init --cap-add SYS_ADMIN --cap-add NET_ADMIN --device /dev/fuse --security-opt apparmor=unconfined
     steps:
       - name: Install git, without which the checkout is no clone
-        run: apt-get update -q && apt-get install -y -q --no-install-recommends ca-certificates git golang-go
+        run: apt-get update -q && apt-get install -y -q --no-install-recommends ca-certificates git
       - uses: actions/checkout@v4
+      - uses: actions/setup-go@v5
+        with:
+          go-version: "1.27"
+          cache: false
       - uses: actions/cache@v4
         with:
           path: ~/.cache

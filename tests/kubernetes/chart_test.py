@@ -90,7 +90,7 @@ class ClusterCase(unittest.TestCase):
 
     def render(self, kind, values):
         (files / "rendered.json").write_text(json.dumps(values))
-        text = self.helm("template", CHART, "--kube-version", "1.33.0", "--values", "/files/rendered.json")
+        text = self.helm("template", CHART, "--kube-version", "1.37.0", "--values", "/files/rendered.json")
         return [one["spec"] for one in yaml.safe_load_all(text) if one and one["kind"] == kind]
 
     def issue(self, certificates):
@@ -336,7 +336,7 @@ class ManifestsTest(ClusterCase):
         self.use_namespace("parts")
         settings = ("tls.enabled=true,tls.certManager.enabled=true,tidb.replicas=1,monitoring.podMonitors=true,"
                     "users[0].name=shop,spread=required")
-        objects = [one for one in yaml.safe_load_all(self.helm("template", CHART, "--kube-version", "1.33.0", "--set", settings,
+        objects = [one for one in yaml.safe_load_all(self.helm("template", CHART, "--kube-version", "1.37.0", "--set", settings,
                                                                "--set-file", "monitoring.rules=/deploy/monitoring/rules.yml"))
                    if one]
         custom = [one for one in objects if one["apiVersion"].split("/")[0] in ("cert-manager.io", "monitoring.coreos.com")]
@@ -354,4 +354,4 @@ class ManifestsTest(ClusterCase):
                                ("store.resources.limits.memory=1.5Gi", "whole number"),
                                ("deleteVolumes={store-2}", "store.replicas keeps"),
                                ("backup.location=/tmp/x", "backup.claim")):
-            self.assertIn(message, node.attempt("helm", "template", CHART, "--kube-version", "1.33.0", "--set", wrong).stderr)
+            self.assertIn(message, node.attempt("helm", "template", CHART, "--kube-version", "1.37.0", "--set", wrong).stderr)

@@ -114,7 +114,7 @@ func checkPoint(ctx context.Context, _ options, client *rawkv.Client) error {
 
 func checkBytes(ctx context.Context, _ options, client *rawkv.Client) error {
 	var s steps
-	for i := 0; i < 256; i++ {
+	for i := range 256 {
 		key := append([]byte("bytes/"), byte(i), 0x00, byte(255-i))
 		s.ok("put", client.Put(ctx, key, []byte{byte(i), 0x00, 0xff}))
 		got, err := client.Get(ctx, key)

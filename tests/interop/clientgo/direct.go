@@ -57,7 +57,7 @@ func connectDirectly(ctx context.Context, opts options, client *rawkv.Client, ke
 	return d, nil
 }
 
-func (d *direct) send(ctx context.Context, command tikvrpc.CmdType, request interface{}) (*tikvrpc.Response, error) {
+func (d *direct) send(ctx context.Context, command tikvrpc.CmdType, request any) (*tikvrpc.Response, error) {
 	r := tikvrpc.NewRequest(command, request, kvrpcpb.Context{ApiVersion: d.version})
 	if err := tikvrpc.SetContextNoAttach(r, d.region, d.leader); err != nil {
 		return nil, err

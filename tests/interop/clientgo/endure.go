@@ -78,11 +78,9 @@ func endure(opts options, client *rawkv.Client) error {
 	until := time.Now().Add(opts.duration)
 	var group sync.WaitGroup
 	for w := range tallies {
-		group.Add(1)
-		go func() {
-			defer group.Done()
+		group.Go(func() {
 			work(client, w, until, &tallies[w])
-		}()
+		})
 	}
 	group.Wait()
 	var sum tally

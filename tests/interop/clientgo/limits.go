@@ -65,13 +65,11 @@ func inParallel(count, goroutines int, call func(i int) error) error {
 	errs := make([]error, goroutines)
 	var group sync.WaitGroup
 	for g := range errs {
-		group.Add(1)
-		go func() {
-			defer group.Done()
+		group.Go(func() {
 			for i := g; i < count && errs[g] == nil; i += goroutines {
 				errs[g] = call(i)
 			}
-		}()
+		})
 	}
 	group.Wait()
 	return errors.Join(errs...)
@@ -148,7 +146,7 @@ func checkLargeMessages(ctx context.Context, _ options, client *rawkv.Client) er
 	key := func(i int) []byte { return []byte(fmt.Sprintf("message/%03d", i)) }
 	const count = 96
 	s.ok("puts", inParallel(count, count, func(i int) error { return client.Put(ctx, key(i), value) }))
-	for i := 0; i < count; i++ {
+	for i := range count {
 		got, err := client.Get(ctx, key(i))
 		s.ok("get", err)
 		s.that(fmt.Sprintf("put %d was confirmed and is not there", i), bytes.Equal(got, value))
@@ -166,18 +164,16 @@ func checkLargeAmongSmall(ctx context.Context, _ options, client *rawkv.Client) 
 	busy := regionErrors("server_is_busy")
 	small, stop := context.WithCancel(ctx)
 	var group sync.WaitGroup
-	for g := 0; g < 8; g++ {
-		group.Add(1)
-		go func() {
-			defer group.Done()
+	for g := range 8 {
+		group.Go(func() {
 			for i := 0; small.Err() == nil; i++ {
 				_ = client.Put(small, []byte(fmt.Sprintf("among/small/%d/%d", g, i%100)), []byte("v"))
 			}
-		}()
+		})
 	}
 	value := bytes.Repeat([]byte("0123456789abcdef"), 4*mib/16)
 	var longest time.Duration
-	for i := 0; i < 45; i++ {
+	for i := range 45 {
 		started := time.Now()
 		s.ok("put", client.Put(ctx, []byte(fmt.Sprintf("among/large/%d", i%4)), value))
 		longest = max(longest, time.Since(started))

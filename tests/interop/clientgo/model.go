@@ -21,7 +21,7 @@ type model []pair
 // The model of `count` keys under `prefix`; lengths and bytes vary.
 func makeModel(prefix string, count int) model {
 	m := make(model, 0, count)
-	for i := 0; i < count; i++ {
+	for i := range count {
 		key := []byte(fmt.Sprintf("%s%08d", prefix, i*7919%100000007))
 		for extra := 0; extra < i%5; extra++ {
 			key = append(key, []byte{0x00, 0xff, 'k', 0x80}[extra])

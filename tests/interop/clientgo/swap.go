@@ -58,17 +58,15 @@ func checkContendedSwap(ctx context.Context, opts options, _ *rawkv.Client) erro
 	}
 	errs := make(chan error, goroutines)
 	var group sync.WaitGroup
-	for g := 0; g < goroutines; g++ {
-		group.Add(1)
-		go func() {
-			defer group.Done()
-			for i := 0; i < each; i++ {
+	for range goroutines {
+		group.Go(func() {
+			for range each {
 				if err := increment(ctx, client, key); err != nil {
 					errs <- err
 					return
 				}
 			}
-		}()
+		})
 	}
 	group.Wait()
 	select {

@@ -89,7 +89,7 @@ func TestAnElectionAndAWatchOutliveEachLeader(t *testing.T) {
 	go func() { elected <- rival.Campaign(c.ctx, "second") }()
 	c.await("the rival campaigns", func() bool { return must(client.Get(c.ctx, "/owner/", clientv3.WithPrefix())).Count == 2 })
 
-	for round := 0; round < 3; round++ {
+	for round := range 3 {
 		leader := c.leader()
 		// This watcher knows only the member that is killed, so it resumes after the restart.
 		watch := c.connect(c.addresses[leader]).Watch(c.ctx, "/round/", clientv3.WithPrefix())
@@ -123,12 +123,10 @@ func TestLocksExcludeEachOtherWhileLeadersAreKilled(t *testing.T) {
 	var holders, turns, overlaps atomic.Int64
 	var done atomic.Bool
 	var workers sync.WaitGroup
-	for i := 0; i < 4; i++ {
+	for range 4 {
 		client := c.connect(c.addresses...)
 		session := must(concurrency.NewSession(client, concurrency.WithTTL(30)))
-		workers.Add(1)
-		go func() {
-			defer workers.Done()
+		workers.Go(func() {
 			for !done.Load() && c.ctx.Err() == nil {
 				// A call that was in flight at the kill fails. The next Lock finds its key.
 				mutex := concurrency.NewMutex(session, "/lock")
@@ -143,13 +141,13 @@ func TestLocksExcludeEachOtherWhileLeadersAreKilled(t *testing.T) {
 				}
 			}
 			_ = session.Close()
-		}()
+		})
 	}
 	advance := func() {
 		goal := turns.Load() + 50
 		c.await("the lock changes hands", func() bool { return turns.Load() >= goal })
 	}
-	for round := 0; round < 3; round++ {
+	for range 3 {
 		advance()
 		leader := c.leader()
 		c.kill(leader)

@@ -77,9 +77,7 @@ func checkManyLookups(ctx context.Context, _ options, client pd.Client) error {
 	failures := make(chan error, workers)
 	var group sync.WaitGroup
 	for worker := range workers {
-		group.Add(1)
-		go func() {
-			defer group.Done()
+		group.Go(func() {
 			for i := range lookups {
 				at := 1 + (worker+i)%(len(regions)-1)
 				region, key := regions[at], regions[at].Meta.GetStartKey()
@@ -100,7 +98,7 @@ func checkManyLookups(ctx context.Context, _ options, client pd.Client) error {
 					return
 				}
 			}
-		}()
+		})
 	}
 	group.Wait()
 	close(failures)

@@ -1,7 +1,10 @@
 // It only pins the version of TiDB that the tests run. The replacements are those that TiDB needs.
 module flotilla/tests/interop/tidb
 
-go 1.21
+go 1.27.0
+
+// This TiDB was written for the behavior of Go 1.21.
+godebug default=go1.21
 
 require github.com/pingcap/tidb v1.1.0-beta.0.20231124053542-069631e2ecfe
 

@@ -1,9 +1,9 @@
 module flotilla/interop/ycsb
 
-go 1.23.0
+go 1.27.0
 
 require (
-	github.com/magiconair/properties v1.8.0
+	github.com/magiconair/properties v1.19.0
 	github.com/pingcap/go-ycsb v1.0.3
 	github.com/tikv/client-go/v2 v2.0.1-0.20220720064224-aa9ded37d17d
 )

@@ -17,7 +17,7 @@ import (
 	"fmt"
 	"math/rand"
 	"os"
-	"sort"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -110,7 +110,7 @@ func (l *load) connect(endpoints []string, connections int, certs string) error 
 			return err
 		}
 	}
-	for i := 0; i < connections; i++ {
+	for i := range connections {
 		// One endpoint a connection, in turns, so that all members serve.
 		client, err := clientv3.New(clientv3.Config{
 			Endpoints:   []string{endpoints[i%len(endpoints)]},
@@ -155,12 +155,10 @@ func (l *load) run(inFlight int, duration time.Duration) result {
 	started := time.Now()
 	until := started.Add(duration)
 	var group sync.WaitGroup
-	for worker := 0; worker < inFlight; worker++ {
-		group.Add(1)
-		go func() {
-			defer group.Done()
+	for worker := range inFlight {
+		group.Go(func() {
 			l.work(worker, until)
-		}()
+		})
 	}
 	group.Wait()
 	return l.summarize(time.Since(started))
@@ -238,7 +236,7 @@ func (l *load) summarize(took time.Duration) result {
 	for _, some := range l.latencies {
 		all = append(all, some...)
 	}
-	sort.Slice(all, func(i, j int) bool { return all[i] < all[j] })
+	slices.Sort(all)
 	percentile := func(p float64) float64 {
 		if len(all) == 0 {
 			return 0

@@ -19,12 +19,12 @@ import (
 // A loader that changes each row before its targets get it, and stops the generator after `left` rows.
 type firstRows struct {
 	left    int64
-	change  func(row interface{})
+	change  func(row any)
 	targets []dbgen.Loader
 	failure error
 }
 
-func (f *firstRows) Load(row interface{}) error {
+func (f *firstRows) Load(row any) error {
 	if f.left == 0 {
 		return errors.New("enough rows")
 	}
@@ -45,7 +45,7 @@ func (f *firstRows) Flush() error {
 	return f.failure
 }
 
-func load(table dbgen.Table, rows int64, change func(row interface{}), targets []dbgen.Loader) {
+func load(table dbgen.Table, rows int64, change func(row any), targets []dbgen.Loader) {
 	loader := &firstRows{left: rows, change: change, targets: targets}
 	// The generator's own error only says that the loader has stopped it.
 	_ = dbgen.DbGen(map[dbgen.Table]dbgen.Loader{table: loader}, []dbgen.Table{table})
@@ -86,19 +86,19 @@ func main() {
 
 	suppliers := int64(*scale*10000 + 0.5)
 	customers, parts := 15*suppliers, 20*suppliers
-	unchanged := func(interface{}) {}
+	unchanged := func(any) {}
 	dbgen.InitDbGen(1)
 	load(dbgen.TRegion, 5, unchanged, loaders(dbs, tpch.NewRegionLoader))
 	load(dbgen.TNation, 25, unchanged, loaders(dbs, tpch.NewNationLoader))
 	load(dbgen.TSupp, suppliers, unchanged, loaders(dbs, tpch.NewSuppLoader))
 	load(dbgen.TCust, customers, unchanged, loaders(dbs, tpch.NewCustLoader))
-	load(dbgen.TPartPsupp, parts, func(row interface{}) {
+	load(dbgen.TPartPsupp, parts, func(row any) {
 		part := row.(*dbgen.Part)
 		for i := range part.S {
 			supply(&part.S[i].SuppKey, part.PartKey, i, suppliers)
 		}
 	}, append(loaders(dbs, tpch.NewPartLoader), loaders(dbs, tpch.NewPartSuppLoader)...))
-	load(dbgen.TOrderLine, 10*customers, func(row interface{}) {
+	load(dbgen.TOrderLine, 10*customers, func(row any) {
 		order := row.(*dbgen.Order)
 		fold(&order.CustKey, customers)
 		for i := range order.Lines {
