@@ -156,9 +156,9 @@ class ColumnReader final : public RecordReader {
     if (sample_.lines.size() == 1) return false;
     if (NamesKeyAndValue(fields)) return may_be_dump_;
     if (may_be_dump_ || options_.form == ByteForm::kHex) return false;
-    return HasOnlyWords(fields) ||
-           (std::ranges::none_of(absl::StrJoin(fields, ""), absl::ascii_isdigit) &&
-            HasDigitsOnlyBelowFirst(sample_.lines));
+    const auto is_of_data = [](char c) { return absl::ascii_isdigit(c) || absl::ascii_iscntrl(c); };
+    return HasOnlyWords(fields) || (std::ranges::none_of(absl::StrJoin(fields, ""), is_of_data) &&
+                                    HasDigitsOnlyBelowFirst(sample_.lines));
   }
 
   // True: it repeats the header, as in files that were joined.
