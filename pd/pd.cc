@@ -350,7 +350,7 @@ ReplicaDependencies Pd::Impl::DependenciesOfReplica() {
 
 absl::Status Pd::Impl::StartServer() {
   PdService::Parts parts;
-  parts.clock = &clock_;
+  parts.clock = &replica_->clock();
   parts.members = &replica_->members();
   parts.membership = &replica_->membership();
   parts.leadership = &replica_->leadership();
@@ -364,9 +364,10 @@ absl::Status Pd::Impl::StartServer() {
   parts.fetch = std::bind_front(FetchPage, &stops_);
   leading_.service = std::make_unique<PdService>(parts);
   leading_.service->AddStages(scheduler_);
-  leading_.backups = std::make_unique<BackupScheduler>(BackupScheduler::Parts{
-      &clock_, parts.store, config_.name, std::bind_front(&Leadership::Current, parts.leadership),
-      BackupStarter(BackupProgram(), config_)});
+  leading_.backups = std::make_unique<BackupScheduler>(
+      BackupScheduler::Parts{&replica_->clock(), parts.store, config_.name,
+                             std::bind_front(&Leadership::Current, parts.leadership),
+                             BackupStarter(BackupProgram(), config_)});
   scheduler_.Add(leading_.backups.get());
   leading_.report = std::make_unique<MemberReport>(parts);
   scheduler_.Add(leading_.report.get());
@@ -408,7 +409,7 @@ void Pd::Impl::MakeHttp(std::string config_json) {
   for (const Member& member : configured_.all()) options.host_names.push_back(member.address);
   http_.server = std::make_unique<http::Server>(options);
   HttpApi::Parts parts;
-  parts.clock = &clock_;
+  parts.clock = &replica_->clock();
   parts.members = &replica_->members();
   parts.membership = &replica_->membership();
   parts.leadership = &replica_->leadership();

@@ -98,6 +98,7 @@ class Store::Impl {
   const KeyCodec codec_;
   LiveOptions live_{config_.live};
   Foundation base_;
+  env::AdjustedClock agreed_time_{&base_.clock};
   Storage storage_;
   std::optional<PdAddressBook> pd_addresses_;
   std::shared_ptr<PdCopy> pd_copy_;
@@ -147,7 +148,8 @@ absl::Status Store::Impl::Start() {
   const metapb::Store self = DescribeSelf(config_, storage_.identity.store_id, base_.clock);
   RETURN_IF_ERROR(EnsureClusterBootstrapped(*storage_.engine, base_.pd, self));
   RETURN_IF_ERROR(CheckFormat());
-  const StartingData data{&base_.files, config_.data_dir, storage_.log_engine->DurablePosition()};
+  const StartingData data{&base_.files, config_.data_dir, storage_.log_engine->DurablePosition(),
+                          &agreed_time_};
   ASSIGN_OR_RETURN(storage_.generation,
                    RegisterStore(data, base_.pd, self, base_.random.Fork("generation")));
   if (base_.users != nullptr) {
@@ -247,6 +249,7 @@ absl::Status Store::Impl::OpenCore(Release cluster_version) {
   StoreDependencies dependencies;
   dependencies.codec = &codec_;
   dependencies.clock = &base_.clock;
+  dependencies.agreed_time = &agreed_time_;
   dependencies.random = base_.random.Fork("core");
   dependencies.scheduler = &exchange_->scheduler;
   dependencies.files = &storage_.keys->files();

@@ -8,6 +8,7 @@
 #include "store/import/import_api.h"
 #include "store/operation/erase.h"
 #include "store/operation/purge.h"
+#include "store/operation/recorded_write.h"
 #include "store/peer/recovery.h"
 #include "store/region/region_storage.h"
 #include "store/service/lock_wait_api.h"
@@ -20,6 +21,7 @@ multiraft::Host MakeHost(multiraft::HostConfig config, StoreId store_id,
                          const StoreDependencies& deps, RegionManager* manager) {
   config.store_id = store_id;
   config.logs_slow_writes = false;
+  config.max_entry_bytes += kRecordedWriteBytes;
   multiraft::HostDependencies dependencies;
   dependencies.clock = deps.clock;
   dependencies.random = deps.random.Fork("host");
@@ -97,6 +99,7 @@ StoreCore::StoreCore(const StoreCoreOptions& options, const StoreIdentity& ident
                      const StoreDependencies& dependencies, std::function<uint64_t()> used_bytes)
     : identity_(identity),
       deps_(dependencies),
+      cluster_version_(options.cluster_version),
       sharing_(options.shared_delay),
       tenants_(options.in_flight, deps_.clock, deps_.metrics),
       room_(identity.store_id, deps_.disk, deps_.metrics),
@@ -109,9 +112,7 @@ StoreCore::StoreCore(const StoreCoreOptions& options, const StoreIdentity& ident
                     .pd = deps_.pd,
                     .background = deps_.background()},
                    deps_.random.Fork("consistency"),
-                   [transport = deps_.transport](net::Envelope answer) {
-                     transport->Send(std::move(answer));
-                   }),
+                   std::bind_front(&net::Transport::Send, deps_.transport)),
       manager_({.store_id = identity.store_id,
                 .engine = deps_.engine,
                 .log_engine = deps_.log_engine,
@@ -134,10 +135,9 @@ StoreCore::StoreCore(const StoreCoreOptions& options, const StoreIdentity& ident
       splits_(deps_, &host_, options),
       expiry_(PartsOfExpiry(options.expiry_interval)),
       reports_{
-          ClusterVersion(options.cluster_version),
           StoreHeartbeat(identity.store_id, &index_, deps_.pd, deps_.clock,
                          DescribeDisk(&host_, deps_.disk, std::move(used_bytes)),
-                         {options.heartbeat_interval, deps_.on_removed, &host_}),
+                         {options.heartbeat_interval, deps_.on_removed, &host_, deps_.agreed_time}),
           PositionReport({identity.store_id, options.generation}, {.log = deps_.log_engine,
                                                                    .pd = deps_.pd,
                                                                    .clock = deps_.clock,
@@ -145,7 +145,9 @@ StoreCore::StoreCore(const StoreCoreOptions& options, const StoreIdentity& ident
                                                                    .fail_stop = deps_.fail_stop}),
           PdSync(PartsOfSync()),
           UsageReport({identity.store_id, &tenants_, deps_.pd, deps_.users, deps_.process_cpu},
-                      {&index_, deps_.codec, [this](auto view) { splits_.checker.Check(view); }})},
+                      {&index_, deps_.codec, [this](auto view) { splits_.checker.Check(view); }}),
+          HistorySwitch({identity.cluster_id, &index_, deps_.codec, &reader_, &host_, deps_.pd,
+                         deps_.clock, &cluster_version_})},
       instructions_({.host = &host_,
                      .manager = &manager_,
                      .splitter = &splits_.splitter,
@@ -154,7 +156,7 @@ StoreCore::StoreCore(const StoreCoreOptions& options, const StoreIdentity& ident
                      .clock = deps_.clock}),
       txns_(PartsOfRequests(nullptr), options.kv,
             {&index_, deps_.engine, deps_.pd, deps_.loop, deps_.pool, deps_.background(),
-             reads_.plans()}),
+             reads_.plans(), &cluster_version_, &room_}),
       apis_(PartsOfRequests(&txns_.history()), options, *this),
       entrance_(PartsOfEntrance(options)) {
   AddStages();
@@ -172,6 +174,7 @@ void StoreCore::AddMethods() {
   apis_.groups.AddMethods(methods);
   apis_.queries.AddMethods(methods);
   apis_.backups.AddMethods(methods);
+  reports_.history.AddMethods(methods);
 }
 
 Entrance::Parts StoreCore::PartsOfEntrance(const StoreCoreOptions& options) {
@@ -211,6 +214,7 @@ void StoreCore::AddStages() {
   reports_.sync.AddTo(*deps_.scheduler);
   deps_.scheduler->Add(deps_.disk);
   reports_.usage.AddTo(*deps_.scheduler);
+  reports_.history.AddTo(*deps_.scheduler);
   tenants_.Connect(deps_.scheduler->Add(&tenants_), &host_.gates());
 }
 
@@ -237,7 +241,7 @@ KvDependencies StoreCore::PartsOfRequests(HistoryWrites* history) {
       .cluster_id = identity_.cluster_id,
       .codec = deps_.codec,
       .engine = deps_.engine,
-      .clock = deps_.clock,
+      .clock = deps_.agreed_time != nullptr ? deps_.agreed_time : deps_.clock,
       .reader = &reader_,
       .writes = &writes_.queue,
       .executor = reads_.scans(),
@@ -268,11 +272,13 @@ SurvivorsApi::Parts StoreCore::PartsOfSurvivors() {
 }
 
 ExpirySweeper::Parts StoreCore::PartsOfExpiry(env::Duration interval) {
+  Background background = deps_.background();
+  if (deps_.agreed_time != nullptr) background.clock = deps_.agreed_time;
   return {.index = &index_,
           .engine = deps_.engine,
           .replicator = &host_,
           .pd = deps_.pd,
-          .background = deps_.background(),
+          .background = background,
           .codec = deps_.codec,
           .interval = interval};
 }
@@ -286,7 +292,7 @@ PdSync::Parts StoreCore::PartsOfSync() {
       .replicator = &host_,
       .pd = deps_.pd,
       .clock = deps_.clock,
-      .cluster_version = &reports_.cluster_version,
+      .cluster_version = &cluster_version_,
       .on_options = [this](const auto& texts) { deps_.live->Apply(texts); },
       .hot_keys = [this] { return splits_.load.HotKeys(); },
       .lacks_cpu = [this] { return splits_.load.cpu().LacksCpu(splits_.load.limits().busy_cpu); },

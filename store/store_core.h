@@ -36,6 +36,7 @@
 #include "store/directory/bootstrap.h"
 #include "store/expiry/expiry_sweeper.h"
 #include "store/format/cluster_version.h"
+#include "store/heartbeat/history_switch.h"
 #include "store/heartbeat/instruction_handler.h"
 #include "store/heartbeat/pd_sync.h"
 #include "store/heartbeat/store_heartbeat.h"
@@ -92,6 +93,8 @@ struct StoreDependencies {
   const KeyCodec* codec = nullptr;
   const env::Clock* clock = nullptr;
   env::Random random{0};
+  // The cluster's time, by which keys expire. Null: that of `clock`.
+  env::AdjustedClock* agreed_time = nullptr;
   env::Scheduler* scheduler = nullptr;
   env::FileSystem* files = nullptr;
   // For files that the next start deletes. Null: `files`.
@@ -155,7 +158,7 @@ class StoreCore {
 
   const StoreIdentity& identity() const { return identity_; }
   // Ask it before using a feature of common/base/release.h.
-  const ClusterVersion& cluster_version() const { return reports_.cluster_version; }
+  const ClusterVersion& cluster_version() const { return cluster_version_; }
   const CatchUp& catch_up() const { return reports_.sync.catch_up(); }
   RegionIndex& index() { return index_; }
   rpc::InFlight& in_flight() { return in_flight_; }
@@ -194,11 +197,11 @@ class StoreCore {
   };
   // Exchange with PD about the store as a whole.
   struct Reports {
-    ClusterVersion cluster_version;
     StoreHeartbeat heartbeat;
     PositionReport position;
     PdSync sync;
     UsageReport usage;
+    HistorySwitch history;
   };
 
   // What is asked of the store by name of a method.
@@ -229,6 +232,7 @@ class StoreCore {
 
   const StoreIdentity identity_;
   const StoreDependencies deps_;
+  ClusterVersion cluster_version_;
   Sharing sharing_;
   Tenants tenants_;
   RegionIndex index_;

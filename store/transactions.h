@@ -34,6 +34,8 @@ class Transactions {
     rpc::ChannelPool* pool = nullptr;
     Background background;
     ReadExecutor* plans = nullptr;
+    const ClusterVersion* cluster_version = nullptr;
+    DiskRoom* room = nullptr;
   };
   Transactions(const KvDependencies& store, const KvLimits& limits, const Parts& parts);
 

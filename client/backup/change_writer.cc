@@ -64,7 +64,7 @@ StatusTask ChangeWriter::DeleteRange(const Event& event) {
     }
     co_return co_await Spill();
   };
-  co_return co_await keys_.Export(ranges, now, /*concurrency=*/1, add);
+  co_return co_await keys_.Export(ranges, now, /*has_history=*/false, /*concurrency=*/1, add);
 }
 
 StatusTask ChangeWriter::Erase(const KeyRange& range) const {

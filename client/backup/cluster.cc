@@ -12,6 +12,7 @@
 #include "common/base/history_keyspace.h"
 #include "common/errors/errors.h"
 #include "flotilla/gc.pb.h"
+#include "flotilla/history.pb.h"
 
 namespace flotilla::backup {
 namespace {
@@ -84,7 +85,10 @@ absl::Status CheckSameOrder(const KeyspaceMeta& present, const v1::KeySet& set) 
 
 }  // namespace
 
-bool HasFeed(const v1::KeySet& set) { return set.transactional() || HasHistory(set.keyspace_id()); }
+bool HasFeed(const v1::KeySet& set, bool has_raw_history) {
+  return set.transactional() || HasHistoryBit(set.keyspace_id()) ||
+         (has_raw_history && !set.keyspace().empty());
+}
 
 TaskOr<uint64_t> Cluster::NewTimestamp(uint32_t count) {
   co_return co_await runtime_->Await<absl::StatusOr<uint64_t>>(
@@ -195,7 +199,61 @@ TaskOr<v1::Contents> Cluster::ListSets(const Scope& scope) {
   for (const KeyspaceMeta& keyspace : keyspaces) {
     if (keyspace.name() == only && IsArchived(keyspace)) co_return ArchivedError(only);
   }
-  co_return ContentsOf(scope, has_keyspaces, keyspaces);
+  v1::Contents contents = ContentsOf(scope, has_keyspaces, keyspaces);
+  CO_ASSIGN_OR_RETURN(const bool can_switch, co_await CanSwitchHistory());
+  contents.set_has_raw_history(can_switch);
+  co_return std::move(contents);
+}
+
+TaskOr<bool> Cluster::CanSwitchHistory() {
+  if (can_switch_history_) co_return true;
+  CO_ASSIGN_OR_RETURN(const bool has_keyspaces, co_await HasKeyspaces());
+  if (!has_keyspaces) co_return false;
+  const history::v1::GetWishRequest request;
+  const auto wish =
+      co_await CallPd<history::v1::GetWishResponse>("flotilla.history.v1.History/GetWish", request);
+  // This is PD of release 0.5.0, during a rolling upgrade.
+  if (absl::IsUnimplemented(wish.status())) co_return false;
+  CO_RETURN_IF_ERROR(wish.status());
+  co_return can_switch_history_ = wish->is_available();
+}
+
+TaskOr<KeyspaceMeta> Cluster::SwitchHistory(std::string keyspace, bool is_on) {
+  CO_ASSIGN_OR_RETURN(const bool can_switch, co_await CanSwitchHistory());
+  if (!can_switch) {
+    co_return absl::FailedPreconditionError(
+        "history can be switched only in a cluster that has keyspaces and has finished its "
+        "upgrade");
+  }
+  history::v1::SwitchRequest request;
+  request.set_keyspace(std::move(keyspace));
+  request.set_is_on(is_on);
+  CO_ASSIGN_OR_RETURN(const auto response, co_await CallPd<history::v1::SwitchResponse>(
+                                               "flotilla.history.v1.History/Switch", request));
+  co_return response.keyspace();
+}
+
+TaskOr<bool> Cluster::AwaitHistory(const Scope& scope) {
+  CO_ASSIGN_OR_RETURN(const v1::Contents contents, co_await ListSets(scope));
+  if (!contents.has_raw_history()) co_return false;
+  std::vector<uint32_t> ids;
+  for (const v1::KeySet& set : contents.sets()) {
+    if (!set.transactional()) ids.push_back(set.keyspace_id());
+  }
+  // A new keyspace inherits history from the region in which it is cut out.
+  const uint32_t next = contents.last_keyspace_number() + 1;
+  if (!scope.keyspace.has_value()) ids.push_back(next);
+  const std::function<StatusTask(size_t)> await = [&](size_t i) -> StatusTask {
+    const ClusterKeys keys(runtime_, key_sets_->Open(client::KeyCodec::V2(KeyspaceId(ids[i])),
+                                                     /*is_transactional=*/false));
+    const absl::Status status = co_await keys.AwaitHistory();
+    // Keys that the caller copies will be refused again, and the others do not matter.
+    const bool is_refused = errors::Is(status, errors::kPermissionDenied) ||
+                            errors::Is(status, errors::kKeyspaceDeleted);
+    co_return is_refused ? absl::OkStatus() : status;
+  };
+  CO_RETURN_IF_ERROR(co_await runtime_->ForEach(ids.size(), /*width=*/8, await));
+  co_return true;
 }
 
 StatusTask Cluster::PrepareKeyspace(const v1::KeySet& set, bool creates) {
@@ -212,7 +270,14 @@ StatusTask Cluster::PrepareKeyspace(const v1::KeySet& set, bool creates) {
     keyspace = co_await FindKeyspace(set.keyspace());
   }
   CO_RETURN_IF_ERROR(keyspace.status());
-  co_return CheckSameOrder(*keyspace, set);
+  CO_RETURN_IF_ERROR(CheckSameOrder(*keyspace, set));
+  if (!creates || !set.config().contains(kHistoryEntry) ||
+      keyspace->config().contains(kHistoryEntry)) {
+    co_return absl::OkStatus();
+  }
+  CO_ASSIGN_OR_RETURN(const bool can_switch, co_await CanSwitchHistory());
+  if (can_switch) keyspace = co_await SwitchHistory(set.keyspace(), /*is_on=*/true);
+  co_return keyspace.status();
 }
 
 StatusTask Cluster::SetDisabled(uint32_t keyspace_id, bool is_disabled) {
@@ -233,6 +298,12 @@ TaskOr<ClusterKeys> Cluster::OpenByName(const v1::KeySet& set) {
     if (set.transactional()) codec = client::KeyCodec::TxnV2(codec.keyspace());
   }
   co_return ClusterKeys(runtime_, key_sets_->Open(std::move(codec), set.transactional()));
+}
+
+ClusterKeys Cluster::WithoutRing(const ClusterKeys& keys) {
+  if (!keys.codec().is_hashed()) return keys;
+  return {runtime_, key_sets_->Open(client::KeyCodec::V2(keys.codec().keyspace()),
+                                    /*is_transactional=*/false)};
 }
 
 absl::StatusOr<ClusterKeys> Cluster::OpenLike(const v1::KeySet& set) {
@@ -277,11 +348,24 @@ TaskOr<ClusterKeys> Cluster::OpenListed(const v1::KeySet& set) {
       fmt::format("keyspace {} was deleted, and another one has its name now", set.keyspace()));
 }
 
-StatusTask Cluster::SetBarrier(std::string name, uint64_t timestamp, std::chrono::seconds ttl) {
+StatusTask Cluster::SetBarrier(std::string name, uint64_t timestamp, std::chrono::seconds ttl,
+                               Scope scope) {
+  const auto fill = [&](auto& request) {
+    request.set_barrier_id(name);
+    request.set_barrier_ts(timestamp);
+    request.set_ttl_seconds(ttl.count());
+  };
+  CO_ASSIGN_OR_RETURN(const bool can_switch, co_await CanSwitchHistory());
+  if (can_switch && scope.keyspace != "") {
+    history::v1::HoldRequest hold;
+    fill(hold);
+    hold.set_keyspace(scope.keyspace.value_or(""));
+    const auto held =
+        co_await CallPd<history::v1::HoldResponse>("flotilla.history.v1.History/Hold", hold);
+    co_return held.status();
+  }
   pdpb::SetGCBarrierRequest request;
-  request.set_barrier_id(std::move(name));
-  request.set_barrier_ts(timestamp);
-  request.set_ttl_seconds(ttl.count());
+  fill(request);
   const auto response =
       co_await CallPd<pdpb::SetGCBarrierResponse>("pdpb.PD/SetGCBarrier", request);
   co_return response.status();

@@ -23,8 +23,8 @@ struct Scope {
   bool is_transactional = false;
 };
 
-// Transactional keys, and raw keys with history.
-bool HasFeed(const v1::KeySet& set);
+// Transactional keys, and raw keys with history. `has_raw_history` is as in v1::Contents.
+bool HasFeed(const v1::KeySet& set, bool has_raw_history);
 
 class Cluster {
  public:
@@ -47,12 +47,16 @@ class Cluster {
   TaskOr<bool> HasKeyspaces();
   // The sets of keys that the cluster has now. The only parts are those that can have no keys.
   TaskOr<v1::Contents> ListSets(const Scope& scope);
-  // Creates the set's keyspace with its config and state, if `creates` and there is none.
+  // Creates the set's keyspace with its config and state, if `creates` and there is none. One that
+  // exists then gets history if the set has it.
   // FailedPrecondition: the keyspace of that name orders its keys differently.
   StatusTask PrepareKeyspace(const v1::KeySet& set, bool creates);
   StatusTask SetDisabled(uint32_t keyspace_id, bool is_disabled);
   // The keys of that kind in the keyspace that has the set's name now.
   TaskOr<ClusterKeys> OpenByName(const v1::KeySet& set);
+  // The same keys, of which the raw client takes the arc for a part of the key, as rows and the
+  // events of logs have it.
+  ClusterKeys WithoutRing(const ClusterKeys& keys);
   // These two serve no data. The first has the order of the set's keys, for a keyspace that does
   // not exist yet. The keys of the second are the borders of regions, whose fences it changes as a
   // whole.
@@ -63,8 +67,15 @@ class Cluster {
   // For a set from ListSets. NotFound: its keyspace is gone, also if another one has its name.
   TaskOr<ClusterKeys> OpenListed(const v1::KeySet& set);
 
-  // It fails if garbage collection has passed the timestamp.
-  StatusTask SetBarrier(std::string name, uint64_t timestamp, std::chrono::seconds ttl);
+  TaskOr<keyspacepb::KeyspaceMeta> SwitchHistory(std::string keyspace, bool is_on);
+  // Returns when the raw keys that ListSets finds have history. A barrier or their keyspace's
+  // config must ask for it. The result is Contents.has_raw_history.
+  TaskOr<bool> AwaitHistory(const Scope& scope);
+
+  // It fails if garbage collection has passed the timestamp. The raw keys of `scope` have history
+  // while the barrier exists, if the cluster can switch it.
+  StatusTask SetBarrier(std::string name, uint64_t timestamp, std::chrono::seconds ttl,
+                        Scope scope);
   // NotFound: there is none.
   StatusTask DeleteBarrier(std::string name);
   TaskOr<uint64_t> SafePoint();
@@ -89,11 +100,14 @@ class Cluster {
  private:
   pdclient::PdClient& pd() const { return key_sets_->pd(); }
   TaskOr<std::vector<keyspacepb::KeyspaceMeta>> ListKeyspaces();
+  TaskOr<bool> CanSwitchHistory();
 
   Runtime* runtime_;
   client::KeySets* key_sets_;
   client::ApiVersion api_version_;
   std::optional<bool> has_keyspaces_;
+  // An upgrade can make it true.
+  bool can_switch_history_ = false;
 };
 
 }  // namespace flotilla::backup

@@ -36,17 +36,22 @@ TaskOr<std::map<std::string, v1::KeySet>> ListSetsWithFeeds(Cluster& cluster, co
 
 absl::StatusOr<std::map<std::string, v1::KeySet>> SetsWithFeeds(const v1::Contents& contents) {
   // Each has a feed, with its requests and the events that it has read ahead.
-  constexpr size_t kMaxSets = 512;
+  constexpr size_t kMaxSets = 1024;
   std::map<std::string, v1::KeySet> sets;
   for (const v1::KeySet& set : contents.sets()) {
-    if (HasFeed(set)) (sets[IdOf(set)] = set).clear_parts();
+    if (HasFeed(set, contents.has_raw_history())) (sets[IdOf(set)] = set).clear_parts();
   }
   if (!sets.empty() && sets.size() <= kMaxSets) return sets;
   return absl::FailedPreconditionError(
       sets.empty()
-          ? "these keys have no feeds: raw keys need a keyspace that was created with --history"
+          ? "these keys have no feeds: raw keys need a keyspace with history"
           : fmt::format("one command follows at most {} sets of keys; choose one with --keyspace",
                         kMaxSets));
+}
+
+std::string HistoryNotice(const char* job) {
+  return fmt::format("the raw keys have history for this {}, so their writes cost more and need PD",
+                     job);
 }
 
 Followed::~Followed() {
@@ -55,10 +60,12 @@ Followed::~Followed() {
 
 StatusTask Followed::Open(Cluster& cluster, feed::Options options) {
   CO_ASSIGN_OR_RETURN(const bool has_keyspaces, co_await cluster.HasKeyspaces());
-  CO_ASSIGN_OR_RETURN(keys, co_await cluster.OpenListed(set));
+  CO_ASSIGN_OR_RETURN(const ClusterKeys listed, co_await cluster.OpenListed(set));
+  keys = cluster.WithoutRing(listed);
   options.ranges = RangesOf(set, has_keyspaces);
   // A set is that of one keyspace, whichever had its name before.
   options.follows_name = false;
+  options.had_history = true;
   resolved = options.after;
   CO_ASSIGN_OR_RETURN(feed, feed::Feed::Open(keys->client().source(), options));
   co_return absl::OkStatus();
@@ -76,10 +83,12 @@ env::Duration LongerPause(env::Duration pause) {
   return std::clamp(2 * pause, kShortestIdlePause, kLongestIdlePause);
 }
 
-ClusterFeed::ClusterFeed(Cluster* cluster, Scope scope, feed::Options options, OnBatch on_batch)
+ClusterFeed::ClusterFeed(Cluster* cluster, Scope scope, bool has_raw_history, feed::Options options,
+                         OnBatch on_batch)
     : cluster_(*cluster),
       runtime_(cluster->runtime()),
       scope_(std::move(scope)),
+      has_raw_history_(has_raw_history),
       options_(std::move(options)),
       on_batch_(std::move(on_batch)) {}
 
@@ -96,7 +105,11 @@ void ClusterFeed::CatchUpWith(uint64_t timestamp) {
 
 StatusTask ClusterFeed::Refresh() {
   CO_ASSIGN_OR_RETURN(const uint64_t now, co_await cluster_.NewTimestamp());
-  CO_ASSIGN_OR_RETURN(const auto listed, co_await ListSetsWithFeeds(cluster_, scope_));
+  CO_ASSIGN_OR_RETURN(const v1::Contents contents, co_await cluster_.ListSets(scope_));
+  if (contents.has_raw_history() != has_raw_history_) {
+    co_return absl::AbortedError("the cluster now has feeds for all raw keys");
+  }
+  CO_ASSIGN_OR_RETURN(const auto listed, SetsWithFeeds(contents));
   for (const auto& entry : listed) {
     Followed& followed = sets_[entry.first];
     followed.set = entry.second;

@@ -26,6 +26,9 @@ TaskOr<std::map<std::string, v1::KeySet>> ListSetsWithFeeds(Cluster& cluster, co
 // The same for a listing that the caller has made.
 absl::StatusOr<std::map<std::string, v1::KeySet>> SetsWithFeeds(const v1::Contents& contents);
 
+// Tells the user what a "log" or a "mirror" costs.
+std::string HistoryNotice(const char* job);
+
 // The feed of one set.
 struct Followed {
   ~Followed();
@@ -51,9 +54,11 @@ class ClusterFeed {
   using OnBatch = std::function<StatusTask(const Followed&, feed::Batch&)>;
 
   // `cluster` must outlive it. The options' `after` must be set; their ranges are not used.
-  ClusterFeed(Cluster* cluster, Scope scope, feed::Options options, OnBatch on_batch);
+  ClusterFeed(Cluster* cluster, Scope scope, bool has_raw_history, feed::Options options,
+              OnBatch on_batch);
 
-  // Passes on what is new, after waiting a moment if nothing was the last time.
+  // Passes on what is new, after waiting a moment if nothing was the last time. Aborted: the
+  // cluster's Contents.has_raw_history is no longer the constructor's.
   StatusTask Poll();
   // As in feed::Feed.
   void CatchUpWith(uint64_t timestamp);
@@ -69,6 +74,7 @@ class ClusterFeed {
   Cluster& cluster_;
   Runtime& runtime_;
   const Scope scope_;
+  const bool has_raw_history_;
   // Its `after` is when the sets were listed last: a keyspace that was not there had no keys then.
   feed::Options options_;
   const OnBatch on_batch_;

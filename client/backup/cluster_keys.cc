@@ -8,6 +8,7 @@
 #include "common/base/history_keyspace.h"
 #include "common/base/units.h"
 #include "common/errors/errors.h"
+#include "flotilla/history.pb.h"
 
 namespace flotilla::backup {
 namespace {
@@ -20,6 +21,8 @@ constexpr client::StoreMethod<v1::FenceRequest, v1::FenceResponse> kChangeFenceM
     "flotilla.backup.v1.Backups/ChangeFence");
 constexpr client::StoreMethod<v1::ImportRequest, v1::ImportResponse> kImportMethod(
     "flotilla.backup.v1.Backups/Import");
+constexpr client::StoreMethod<history::v1::AwaitRequest, history::v1::AwaitResponse>
+    kAwaitHistoryMethod("flotilla.history.v1.RegionHistory/Await");
 
 constexpr uint64_t kPieceBytes = 8 * kMiB;
 constexpr size_t kImportBytes = 256 * kKiB;
@@ -41,10 +44,6 @@ size_t RequestBytesFor(std::span<const Row> rows, std::string_view frame, Import
 }  // namespace
 
 std::vector<KeyRange> PlainRangesBesideKeyspaces() { return {{"", "r"}, {"s", "x"}, {"y", ""}}; }
-
-bool ClusterKeys::has_versions() const {
-  return is_transactional() || (codec().is_v2() && HasHistory(codec().keyspace().value()));
-}
 
 KeyRange ClusterKeys::ToRequestRange(const KeyRange& range) const {
   const KeyRange whole = codec().WholeRange();
@@ -110,13 +109,21 @@ v1::ExportRequest ClusterKeys::NewSum(uint64_t timestamp, uint64_t max_bytes) co
 }
 
 StatusTask ClusterKeys::Export(const std::vector<KeyRange>& ranges, uint64_t timestamp,
-                               size_t concurrency,
+                               bool has_history, size_t concurrency,
                                const OnPiece<v1::ExportResponse>& on_piece) const {
-  v1::ExportRequest request = NewExport(has_versions() ? timestamp : 0, kPieceBytes);
+  v1::ExportRequest request =
+      NewExport(is_transactional() || has_history ? timestamp : 0, kPieceBytes);
   if (!is_transactional()) request.set_begun_at(timestamp);
   const client::StreamOptions options{.concurrency = concurrency,
                                       .read_from = client::ReadFrom::kFollower};
   co_return co_await Walk<&kExportMethod>(ranges, request, options, on_piece);
+}
+
+StatusTask ClusterKeys::AwaitHistory() const {
+  const std::vector<KeyRange> all = {KeyRange()};
+  const history::v1::AwaitRequest request;
+  const OnPiece<history::v1::AwaitResponse> ignore = nullptr;
+  co_return co_await Walk<&kAwaitHistoryMethod>(all, request, kSmallPieces, ignore);
 }
 
 std::vector<std::string> ClusterKeys::BordersOf(const std::vector<KeyRange>& ranges) const {
@@ -185,7 +192,8 @@ StatusTask ClusterKeys::Import(std::span<const Row> rows, std::string_view frame
   request.set_transactional(is_transactional());
   request.set_key_prefix(codec().WholeRange().start);
   // Raw keys with history get no tables.
-  const bool has_history = !is_transactional() && has_versions();
+  const bool has_history =
+      !is_transactional() && codec().is_v2() && HasHistoryBit(codec().keyspace().value());
   size_t max_bytes = has_history ? kImportBytes : RequestBytesFor(rows, frame, limits);
   const size_t all = rows.size();
   size_t count = 0;

@@ -49,9 +49,11 @@ class ClusterKeys {
   std::vector<KeyRange> RangesOf(const KeyRange& range) const;
 
   // Reads from followers, and passes `concurrency` pieces at a time to `on_piece`. Each lies in one
-  // of the ranges. Keys that have versions are read at `timestamp`.
-  StatusTask Export(const std::vector<KeyRange>& ranges, uint64_t timestamp, size_t concurrency,
-                    const OnPiece<v1::ExportResponse>& on_piece) const;
+  // of the ranges. Transactional keys, and raw keys if `has_history`, are read at `timestamp`.
+  StatusTask Export(const std::vector<KeyRange>& ranges, uint64_t timestamp, bool has_history,
+                    size_t concurrency, const OnPiece<v1::ExportResponse>& on_piece) const;
+  // Returns when all regions record the changes of these raw keys.
+  StatusTask AwaitHistory() const;
   // The request keys at which regions must begin so that none has both keys of the ranges and
   // others. A ring has only its own borders, because PD cuts it into its arcs.
   std::vector<std::string> BordersOf(const std::vector<KeyRange>& ranges) const;
@@ -78,7 +80,6 @@ class ClusterKeys {
   v1::ExportRequest NewExport(uint64_t version, uint64_t max_bytes) const;
   v1::ExportRequest NewSum(uint64_t timestamp, uint64_t max_bytes) const;
   bool is_transactional() const { return source_.transactions != nullptr; }
-  bool has_versions() const;
   KeyRange ToRequestRange(const KeyRange& range) const;
   KeyRange FromRequestRange(const KeyRange& range) const;
 

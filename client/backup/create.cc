@@ -12,6 +12,7 @@
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 #include "common/base/utf8.h"
+#include "common/errors/errors.h"
 
 namespace flotilla::backup {
 namespace {
@@ -22,6 +23,9 @@ constexpr env::Duration kShortestSavePause = std::chrono::seconds(1);
 constexpr env::Duration kLongestSavePause = std::chrono::minutes(10);
 // A part with more files would make restores slow, so it is stored anew.
 constexpr int kMaxFilesOfPart = 16;
+constexpr int kAttemptsAtOneState = 3;
+constexpr char kDeletedRanges[] =
+    "the raw keys of large ranges that were deleted while it was made";
 constexpr char kDroppedTables[] = "the rows of tables that TiDB had dropped";
 
 // The rows that turn `before` into `now`.
@@ -102,6 +106,11 @@ std::vector<KeyRange> CutLike(const v1::KeySet& older, const std::vector<KeyRang
   return cut;
 }
 
+// The raw keys cannot be read as of the backup's timestamp any more.
+bool LacksHistory(const absl::Status& status) {
+  return errors::Is(status, errors::kHistoryLost) || errors::Is(status, errors::kNoHistory);
+}
+
 class Creator {
  public:
   Creator(Cluster& cluster, const Archive& archive, const CreateOptions& options,
@@ -114,18 +123,27 @@ class Creator {
 
   TaskOr<Manifest> Run() {
     StatusTask begin = options_.resumes ? Resume() : Plan();
-    CO_RETURN_IF_ERROR(co_await std::move(begin));
+    absl::Status status = co_await std::move(begin);
+    if (!status.ok() && !options_.resumes && !summary_.id().empty()) {
+      // It expires if this fails.
+      (co_await cluster_.DeleteBarrier(BarrierOf(summary_.id()))).IgnoreError();
+    }
+    CO_RETURN_IF_ERROR(status);
     for (const v1::KeySet& set : parent_.contents.sets()) older_sets_[NameOf(set)] = &set;
     progress_.rows = summary_.rows();
-    absl::Status status = co_await Save();
+    status = co_await Save();
     if (status.ok()) progress_.backup_id = summary_.id();
-    for (v1::KeySet& set : *contents_.mutable_sets()) {
-      if (status.ok()) status = co_await CopySet(set);
+    // Raw keys come first, which leaves less time for the deletion of a range.
+    for (const bool transactional : {false, true}) {
+      for (v1::KeySet& set : *contents_.mutable_sets()) {
+        if (status.ok() && set.transactional() == transactional) status = co_await CopySet(set);
+      }
     }
     Manifest manifest = Current();
     if (status.ok()) status = co_await Finish(manifest);
     // To resume it would be refused too.
-    if (absl::IsPermissionDenied(status) && !options_.resumes && !progress_.backup_id.empty()) {
+    if ((LacksHistory(status) || (absl::IsPermissionDenied(status) && !options_.resumes)) &&
+        !progress_.backup_id.empty()) {
       const absl::Status deleted =
           co_await runtime_.Offload([this] { return archive_.Delete(summary_.id()); });
       if (deleted.ok()) progress_.backup_id.clear();
@@ -199,10 +217,13 @@ class Creator {
     summary_.set_timestamp(timestamp);
     summary_.set_key_id(archive_.key_id());
     summary_.set_schedule(options_.schedule);
-    // A keyspace that is created after this listing has no transactional keys at the timestamp.
+    CO_RETURN_IF_ERROR(co_await HoldBackGc());
+    CO_RETURN_IF_ERROR((co_await cluster_.AwaitHistory(options_.scope)).status());
+    CO_ASSIGN_OR_RETURN(const uint64_t with_history, co_await cluster_.NewTimestamp());
+    summary_.set_timestamp(with_history);
+    // A keyspace that is created after this listing has no keys at the timestamp.
     CO_ASSIGN_OR_RETURN(contents_, co_await cluster_.ListSets(options_.scope));
-    CO_RETURN_IF_ERROR(co_await AddSettings(cluster_, contents_));
-    co_return co_await HoldBackGc();
+    co_return co_await AddSettings(cluster_, contents_);
   }
 
   // It blocks.
@@ -223,7 +244,11 @@ class Creator {
   }
 
   StatusTask HoldBackGc() {
-    return cluster_.SetBarrier(BarrierOf(summary_.id()), summary_.timestamp(), kBarrierTtl);
+    // A backup that is resumed has its own scope.
+    Scope scope = options_.resumes ? Scope() : options_.scope;
+    if (contents_.has_only()) scope.keyspace = contents_.only();
+    return cluster_.SetBarrier(BarrierOf(summary_.id()), summary_.timestamp(), kBarrierTtl,
+                               std::move(scope));
   }
 
   Manifest Current() const {
@@ -279,7 +304,13 @@ class Creator {
     const ClusterKeys::OnPiece<v1::ExportResponse> on_piece = [&](const auto& piece) {
       return AddPart(set, older, piece);
     };
-    co_return co_await keys.Export(gaps, summary_.timestamp(), options_.concurrency, on_piece);
+    co_return co_await keys.Export(gaps, summary_.timestamp(),
+                                   HasFeed(set, contents_.has_raw_history()), options_.concurrency,
+                                   on_piece);
+  }
+
+  void NoteLeftOut(const char* text) {
+    if (std::ranges::count(contents_.left_out(), text) == 0) contents_.add_left_out(text);
   }
 
   StatusTask AddPart(v1::KeySet& set, const v1::KeySet* older,
@@ -289,9 +320,15 @@ class Creator {
     part.set_end(piece.range.end);
     *part.mutable_sums() = piece.response.sums();
     part.set_largest_row_bytes(piece.response.largest_row_bytes());
-    if (piece.response.lacks_dropped_table() &&
-        std::ranges::count(contents_.left_out(), kDroppedTables) == 0) {
-      contents_.add_left_out(kDroppedTables);
+    if (piece.response.lacks_dropped_table()) NoteLeftOut(kDroppedTables);
+    if (piece.response.lacks_deleted_range() && contents_.has_raw_history()) {
+      if (!options_.is_base_of_log) {
+        co_return errors::kHistoryLost.Status(
+            "a large range of the ", NameOf(set),
+            " was deleted before the backup had read it; pause such "
+            "deletions, or use `flotilla backup log`, which follows them");
+      }
+      NoteLeftOut(kDeletedRanges);
     }
     if (part.sums().rows() > 0) {
       const uint64_t number = runtime_.RandomNumber();
@@ -358,8 +395,15 @@ std::string BarrierOf(const std::string& backup_id) { return "backup-" + backup_
 
 TaskOr<Manifest> CreateBackup(Cluster& cluster, const Archive& archive,
                               const CreateOptions& options, Progress& progress) {
-  Creator creator(cluster, archive, options, progress);
-  co_return co_await creator.Run();
+  for (int attempt = 1;; ++attempt) {
+    Creator creator(cluster, archive, options, progress);
+    absl::StatusOr<Manifest> made = co_await creator.Run();
+    if (!LacksHistory(made.status()) || options.resumes || attempt == kAttemptsAtOneState) {
+      co_return std::move(made);
+    }
+    cluster.runtime().Notify(
+        fmt::format("the backup begins again: {}", FromAbsl(made.status().message())));
+  }
 }
 
 }  // namespace flotilla::backup

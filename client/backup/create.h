@@ -21,6 +21,8 @@ struct CreateOptions {
   // It continues the newest unfinished backup, with that one's options.
   bool resumes = false;
   size_t concurrency = 8;
+  // It may lack a raw range that is deleted meanwhile, because the log's replay deletes that too.
+  bool is_base_of_log = false;
 };
 
 struct Progress {

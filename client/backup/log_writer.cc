@@ -26,6 +26,10 @@ constexpr env::Duration kBackupCheckInterval = std::chrono::seconds(10);
 constexpr std::chrono::milliseconds kLongestListingPause{5000};
 constexpr size_t kSegmentBytes = 8 * kMiB;
 
+bool NeedsNewLog(const absl::Status& ended) {
+  return client::IsSnapshotTooOld(ended) || absl::IsAborted(ended);
+}
+
 class LogWriter {
  public:
   LogWriter(Cluster& cluster, const Archive& archive, const Scope& scope, LogControl& control)
@@ -41,35 +45,46 @@ class LogWriter {
     if (may_continue) {
       CO_ASSIGN_OR_RETURN(continues, co_await Continue());
     }
-    if (!continues) CO_RETURN_IF_ERROR(co_await Begin());
-    header_.set_writer(runtime_.RandomNumber());
-    header_.set_writer_since(header_.number());
-    const feed::Options options{
-        .after = header_.after(), .by_commit = false, .progress_interval = std::chrono::seconds(2)};
-    feeds_.emplace(&cluster_, scope_, options, std::bind_front(&LogWriter::Add, this));
-    listed_at_ = header_.after();
-    was_stopped_ = continues;
     if (!continues) {
-      CO_RETURN_IF_ERROR(co_await feeds_->Poll());
-      CO_RETURN_IF_ERROR(co_await SavePosition(header_.after()));
-      CO_RETURN_IF_ERROR(co_await Flush());
+      const absl::Status begun = co_await Begin();
+      // It expires if this fails.
+      if (!begun.ok())
+        (co_await cluster_.DeleteBarrier(BarrierOfFeed(header_.log()))).IgnoreError();
+      CO_RETURN_IF_ERROR(begun);
+    } else {
+      OpenFeeds();
     }
+    was_stopped_ = continues;
     CO_RETURN_IF_ERROR(co_await EnsureBackup());
     const absl::Status ended = co_await Follow();
     // A deleted keyspace ends its log, and the last changes cannot be read again.
     if (!ended.ok() && !absl::IsCancelled(ended) && !is_flushing_ && !changes_.empty()) {
       (co_await Flush()).IgnoreError();
     }
-    if (client::IsSnapshotTooOld(ended)) {
+    if (NeedsNewLog(ended)) {
       // It expires if this fails.
       (co_await cluster_.DeleteBarrier(BarrierOfFeed(header_.log()))).IgnoreError();
-      runtime_.Notify(fmt::format("the stores have lost changes that {} needs, so a new log begins",
-                                  header_.log()));
+      runtime_.Notify(
+          client::IsSnapshotTooOld(ended)
+              ? fmt::format("the stores have lost changes that {} needs, so a new log begins",
+                            header_.log())
+              : fmt::format("{}, so a new log begins", FromAbsl(ended.message())));
     }
     co_return ended;
   }
 
  private:
+  void OpenFeeds() {
+    header_.set_writer(runtime_.RandomNumber());
+    header_.set_writer_since(header_.number());
+    const feed::Options options{
+        .after = header_.after(), .by_commit = false, .progress_interval = std::chrono::seconds(2)};
+    feeds_.emplace(&cluster_, scope_, header_.has_raw_history(), options,
+                   std::bind_front(&LogWriter::Add, this));
+    listed_at_ = header_.after();
+    if (header_.has_raw_history() && scope_.keyspace != "") runtime_.Notify(HistoryNotice("log"));
+  }
+
   StatusTask Follow() {
     const auto is_gone = [&](const auto& entry) { return !feeds_->sets().contains(entry.first); };
     for (uint64_t end = UINT64_MAX; feeds_->resolved() < end;) {
@@ -151,21 +166,27 @@ class LogWriter {
   }
 
   StatusTask Begin() {
-    CO_ASSIGN_OR_RETURN(const uint64_t now, co_await cluster_.NewTimestamp());
     header_.Clear();
+    CO_ASSIGN_OR_RETURN(uint64_t now, co_await cluster_.NewTimestamp());
     header_.set_format(kFormat);
     header_.set_log(NewLogName(client::UnixTimeOf(now).count(), runtime_.RandomNumber()));
     header_.set_cluster_id(cluster_.id());
     header_.set_key_id(archive_.key_id());
+    CO_RETURN_IF_ERROR(co_await SavePosition(now));
+    CO_ASSIGN_OR_RETURN(const bool has_raw_history, co_await cluster_.AwaitHistory(scope_));
+    header_.set_has_raw_history(has_raw_history);
+    CO_ASSIGN_OR_RETURN(now, co_await cluster_.NewTimestamp());
     header_.set_start(now);
     header_.set_after(now);
     header_.set_newest(now);
     header_.set_gaps_since(now);
-    co_return absl::OkStatus();
+    OpenFeeds();
+    CO_RETURN_IF_ERROR(co_await feeds_->Poll());
+    co_return co_await Flush();
   }
 
   StatusTask SavePosition(uint64_t position) {
-    return cluster_.SetBarrier(BarrierOfFeed(header_.log()), position, feed::kPositionTtl);
+    return cluster_.SetBarrier(BarrierOfFeed(header_.log()), position, feed::kPositionTtl, scope_);
   }
 
   // The backup may have been deleted meanwhile.
@@ -194,11 +215,12 @@ class LogWriter {
             ? "making the backup that the log begins with"
             : fmt::format("backup {} is gone, so the log makes another one", backup_id_));
     Progress progress;
-    const CreateOptions options{scope_, ScheduleOfLog(scope_)};
+    const CreateOptions options{
+        .scope = scope_, .schedule = ScheduleOfLog(scope_), .is_base_of_log = true};
     CO_ASSIGN_OR_RETURN(const Manifest manifest,
                         co_await CreateBackup(cluster_, archive_, options, progress));
     for (const v1::KeySet& set : manifest.contents.sets()) {
-      if (HasFeed(set) || SumsOf(set).rows() == 0) continue;
+      if (HasFeed(set, header_.has_raw_history()) || SumsOf(set).rows() == 0) continue;
       runtime_.Notify(
           fmt::format("the {} have no history, so only backups have them", NameOf(set)));
     }
@@ -341,7 +363,7 @@ StatusTask KeepLog(Cluster& cluster, const Archive& archive, const Scope& scope,
   for (bool may_continue = true;; may_continue = false) {
     LogWriter writer(cluster, archive, scope, control);
     const absl::Status ended = co_await writer.Run(may_continue);
-    if (!client::IsSnapshotTooOld(ended)) co_return ended;
+    if (!NeedsNewLog(ended)) co_return ended;
   }
 }
 

@@ -123,7 +123,7 @@ class Mirrorer {
   StatusTask CheckSets() {
     CO_ASSIGN_OR_RETURN(const v1::Contents contents, co_await source_.ListSets(options_.scope));
     for (const v1::KeySet& set : contents.sets()) {
-      if (HasFeed(set) && !options_.replaces)
+      if (HasFeed(set, contents.has_raw_history()) && !options_.replaces)
         CO_RETURN_IF_ERROR(co_await CheckUnused(target_, set));
     }
     // On the way back, the target still keeps the changes for the mirror that was promoted.
@@ -166,6 +166,9 @@ class Mirrorer {
     CO_ASSIGN_OR_RETURN(const v1::Contents contents, co_await source_.ListSets(options_.scope));
     CO_ASSIGN_OR_RETURN(const auto listed, SetsWithFeeds(contents));
     listed_at_ = now;
+    if (began_at_ == UINT64_MAX && contents.has_raw_history() && options_.scope.keyspace != "") {
+      runtime_.Notify(HistoryNotice("mirror"));
+    }
     began_at_ = std::min(began_at_, now);
     NoteLeft(listed);
     for (auto& [id, set] : sets_) {
@@ -228,7 +231,7 @@ class Mirrorer {
     std::set<std::string> unclaimed;
     bool is_complete = true;
     for (const v1::KeySet& set : contents.sets()) {
-      if (!HasFeed(set)) continue;
+      if (!HasFeed(set, contents.has_raw_history())) continue;
       keyspaces[set.keyspace()] = set;
       const auto mirror = sets_.find(IdOf(set));
       if (mirror != sets_.end() && mirror->second.copy().has_value() &&
@@ -282,7 +285,7 @@ class Mirrorer {
   }
 
   StatusTask Save() {
-    // The record has room for 512 sets, but not for as many sentences.
+    // The record has room for 1,024 sets, but not for as many sentences.
     constexpr uint64_t kMaxTroubles = 8;
     constexpr size_t kMaxTroubleBytes = 400;
     record_.clear_sets();
@@ -328,7 +331,7 @@ class Mirrorer {
 
   StatusTask HoldBackGc() {
     return source_.SetBarrier(BarrierOfMirror(target_.id(), options_.scope), record_.position(),
-                              feed::kPositionTtl);
+                              feed::kPositionTtl, options_.scope);
   }
 
   Cluster& source_;

@@ -46,11 +46,13 @@ std::vector<v1::Part> PartsToFill(const v1::KeySet& set, const v1::KeySet* base)
 
 class Replayer {
  public:
-  Replayer(const Archive& archive, Manifest base, uint64_t timestamp, RestoreOptions options,
+  // It takes the base of `chosen`.
+  Replayer(const Archive& archive, ChosenLog& chosen, RestoreOptions options,
            std::unique_ptr<ChangedKeys> keys)
       : archive_(archive),
-        base_(std::move(base)),
-        timestamp_(timestamp),
+        base_(std::move(chosen.base)),
+        timestamp_(chosen.until),
+        has_raw_history_(chosen.log.last.has_raw_history()),
         options_(std::move(options)),
         keys_(std::move(keys)) {}
 
@@ -182,7 +184,7 @@ class Replayer {
 
   bool LacksRawKeys(v1::KeySet set) const {
     set.set_transactional(false);
-    if (set.keyspace().empty() || HasFeed(set)) return false;
+    if (set.keyspace().empty() || HasFeed(set, has_raw_history_)) return false;
     const auto raw = sets_.find(IdOf(set));
     return raw == sets_.end() || raw->second.base == nullptr ||
            SumsOf(*raw->second.base).rows() == 0;
@@ -202,9 +204,9 @@ class Replayer {
     if (event.kind() == Event::GAP) {
       const client::PrefixRange chosen(options_.prefix);
       const KeyRange keys{event.key(), event.end_key()};
-      if (event.until() <= timestamp_ || !keys.Overlaps({chosen.start, chosen.end})) {
-        return absl::OkStatus();
-      }
+      const bool is_chosen =
+          ArcBytesOf(replayed.set) > 0 || keys.Overlaps({chosen.start, chosen.end});
+      if (event.until() <= timestamp_ || !is_chosen) return absl::OkStatus();
       return absl::OutOfRangeError(fmt::format(
           "a range of the {} was deleted or restored at {}, before the log had read it beyond {}; "
           "the last time before that is --at {}",
@@ -227,7 +229,7 @@ class Replayer {
   // Whether the set is restored, and what the user must know of it.
   std::pair<bool, std::string> Judge(const Replayed& replayed) const {
     const v1::KeySet& set = replayed.set;
-    if (!HasFeed(set)) {
+    if (!HasFeed(set, has_raw_history_)) {
       if (replayed.base == nullptr || SumsOf(*replayed.base).rows() == 0) return {false, ""};
       return {
           !options_.replaces,
@@ -296,6 +298,7 @@ class Replayer {
   const Archive& archive_;
   const Manifest base_;
   const uint64_t timestamp_;
+  const bool has_raw_history_;
   const RestoreOptions options_;
   const std::unique_ptr<ChangedKeys> keys_;
   // It is set if the timestamp lies within it.
@@ -320,8 +323,7 @@ TaskOr<Original> ReplayFrom(Runtime& runtime, const Archive& archive, uint64_t t
   if (chosen.only.has_value()) options.keyspace = chosen.only;
   CO_ASSIGN_OR_RETURN(std::unique_ptr<ChangedKeys> keys, ChangedKeys::Open());
   const uint64_t from = chosen.base.summary.timestamp();
-  const auto replayer = std::make_shared<Replayer>(archive, std::move(chosen.base), timestamp,
-                                                   options, std::move(keys));
+  const auto replayer = std::make_shared<Replayer>(archive, chosen, options, std::move(keys));
   const std::function<absl::Status(Segment&)> add = [&](Segment& segment) {
     if (segments != nullptr) ++*segments;
     return replayer->Add(segment);

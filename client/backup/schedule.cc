@@ -161,7 +161,16 @@ TaskOr<Manifest> RunSchedule(Cluster& cluster, const Archive& archive, const v1:
   }
   CO_RETURN_IF_ERROR(manifest.status());
   // The backup's time is PD's, like those that it is compared with.
-  const int64_t now_ms = client::UnixTimeOf(manifest->summary.finished()).count();
+  int64_t now_ms = client::UnixTimeOf(manifest->summary.finished()).count();
+  const v1::GetJobsRequest request;
+  CO_ASSIGN_OR_RETURN(const auto pd, co_await cluster.CallPd<v1::GetJobsResponse>(
+                                         "flotilla.backup.v1.BackupJobs/GetJobs", request));
+  if (pd.clocks_disagree()) {
+    runtime.Notify("the servers' clocks disagree, so no old backup is deleted");
+    co_return std::move(manifest);
+  }
+  // Timestamps stay ahead for a while if they once began at a wrong clock.
+  if (pd.agreed_ms() != 0) now_ms = std::min(now_ms, pd.agreed_ms());
   CO_RETURN_IF_ERROR(co_await runtime.Offload(
       [&] { return DeleteExpired(archive, schedule, cluster.id(), now_ms); }));
   co_return std::move(manifest);

@@ -89,7 +89,8 @@ StatusTask SetMirror::Follow() {
   CO_ASSIGN_OR_RETURN(writer_, co_await target.NewTimestamp());
   CO_RETURN_IF_ERROR(co_await parts_.save());
   CO_RETURN_IF_ERROR(co_await target.PrepareKeyspace(set_, /*creates=*/true));
-  CO_ASSIGN_OR_RETURN(keys_, co_await target.OpenByName(set_));
+  CO_ASSIGN_OR_RETURN(const ClusterKeys named, co_await target.OpenByName(set_));
+  keys_ = target.WithoutRing(named);
   CO_ASSIGN_OR_RETURN(const bool has_keyspaces, co_await target.HasKeyspaces());
   ranges_ = RangesOf(set_, has_keyspaces);
   keys_->client().source().core->set_request_source(SourceOfMirror(writer_));
@@ -134,6 +135,10 @@ TaskOr<uint64_t> SetMirror::Claim(ChangeWriter& writer) {
   copy_.emplace().set_set(IdOf(set_));
   copy_->set_keyspace_id(keyspace_id);
   hold_ = saved_reach_ = 0;
+  if (!set_.transactional()) {
+    const Scope own{set_.keyspace()};
+    CO_RETURN_IF_ERROR((co_await parts_.source->AwaitHistory(own)).status());
+  }
   CO_ASSIGN_OR_RETURN(copied_at_, co_await parts_.source->NewTimestamp());
   CO_RETURN_IF_ERROR(co_await parts_.save());
   for (size_t i = 0; !unused.ok() && i < ranges_.size(); ++i) {

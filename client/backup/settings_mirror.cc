@@ -76,7 +76,8 @@ std::vector<std::string> KeysLeftOutOf(const v1::Contents& contents,
                                        const v1::Contents& in_target) {
   std::vector<std::string> raw, left_out;
   for (const v1::KeySet& set : contents.sets()) {
-    if (!HasFeed(set)) raw.push_back(set.keyspace().empty() ? "(plain keys)" : set.keyspace());
+    if (!HasFeed(set, contents.has_raw_history()))
+      raw.push_back(set.keyspace().empty() ? "(plain keys)" : set.keyspace());
   }
   if (!raw.empty())
     left_out.push_back("the raw keys of these keyspaces, which have no history: " +

@@ -3,11 +3,11 @@
 #include <spdlog/fmt/fmt.h>
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "client/sdk/txn/failure.h"
 #include "common/base/bytes.h"
-#include "common/base/history_keyspace.h"
 #include "common/errors/errors.h"
 
 namespace flotilla::feed {
@@ -23,8 +23,17 @@ bool IsTemporary(const absl::Status& status) {
          errors::Is(status, errors::kFlashbackInProgress);
 }
 
-absl::Status Explained(const absl::Status& status) {
-  if (!errors::Is(status, errors::kHistoryLost) && !errors::Is(status, errors::kSnapshotTooOld)) {
+absl::Status NoHistory() {
+  return absl::FailedPreconditionError(
+      "raw keys have feeds only in a keyspace with history; create it with --history, or run "
+      "`flotilla keyspace history NAME on`. Transactional keys always have");
+}
+
+absl::Status Explained(const absl::Status& status, bool had_history) {
+  const bool has_none = errors::Is(status, errors::kNoHistory);
+  if (has_none && !had_history) return NoHistory();
+  if (!has_none && !errors::Is(status, errors::kHistoryLost) &&
+      !errors::Is(status, errors::kSnapshotTooOld)) {
     return status;
   }
   absl::Status lost = absl::OutOfRangeError(
@@ -40,17 +49,13 @@ absl::StatusOr<std::shared_ptr<Feed>> Feed::Open(const client::RangeSource& sour
                                                  const Options& options) {
   if (source.core == nullptr) return absl::FailedPreconditionError("this client has no feeds");
   const client::KeyCodec& codec = source.core->codec();
-  if (source.transactions == nullptr && !(codec.is_v2() && HasHistory(codec.keyspace().value()))) {
-    return absl::FailedPreconditionError(
-        "raw keys have feeds only in a keyspace that was created with `flotilla keyspace create "
-        "NAME --history`; transactional keys always have");
-  }
+  if (source.transactions == nullptr && !codec.is_v2()) return NoHistory();
   if (options.after == UINT64_MAX)
     return absl::InvalidArgumentError("the timestamp is in the future");
   std::vector<KeyRange> ranges;
   for (const KeyRange& range : options.ranges) {
     if (range.IsEmpty()) return absl::InvalidArgumentError("the range has no keys to watch");
-    ranges.push_back(codec.ToRequestRange(range));
+    std::ranges::move(codec.ToRequestRanges(range), std::back_inserter(ranges));
   }
   auto feed = std::make_shared<Feed>(source, options, ranges);
   feed->Advance([] {});
@@ -62,6 +67,7 @@ Feed::Feed(const client::RangeSource& source, const Options& options,
     : source_(source),
       first_after_(options.after),
       may_be_foreign_(!options.is_own_revision && !options.with_contents),
+      had_history_(options.had_history),
       progress_(options, ranges),
       must_check_name_(options.follows_name && options.after != 0) {}
 
@@ -83,9 +89,11 @@ absl::StatusOr<std::optional<Batch>> Feed::Take() {
     taken = Batch{progress_.TakeEvents(), taken_resolved_, delay_};
   });
   if (!taken.ok() || !taken->has_value()) return taken;
-  const KeyRange whole = source_.core->codec().WholeRange();
+  const client::KeyCodec& codec = source_.core->codec();
+  const KeyRange whole = codec.WholeRange();
+  const size_t prefix_bytes = codec.ToRequestKey("").size();
   for (v1::Event& event : (*taken)->events) {
-    event.mutable_key()->erase(0, whole.start.size());
+    event.mutable_key()->erase(0, prefix_bytes);
     if (event.end_key().empty()) continue;
     event.mutable_end_key()->erase(0, event.end_key() == whole.end ? SIZE_MAX : whole.start.size());
   }
@@ -221,6 +229,14 @@ void Feed::OnPiece(const Progress::Ticket& ticket, absl::StatusOr<Piece> piece) 
     progress_.OnFailure(ticket, now + kRetryPause);
     return NoteFailure(piece.status());
   }
+  // Each arc deletes its part of a range at another time, which no event of user keys can express.
+  const auto is_of_range = [](const v1::Event& event) {
+    return event.kind() == v1::Event::DELETE_RANGE || event.kind() == v1::Event::GAP;
+  };
+  if (source_.core->codec().is_hashed() &&
+      std::ranges::any_of(piece->response.events(), is_of_range)) {
+    return NoteFailure(errors::kHistoryLost.Status("a range of a hashed keyspace was deleted"));
+  }
   has_piece_ = true;
   const Timestamp before = progress_.resolved();
   progress_.OnPiece(ticket, *std::move(piece), now);
@@ -228,7 +244,7 @@ void Feed::OnPiece(const Progress::Ticket& ticket, absl::StatusOr<Piece> piece) 
 }
 
 void Feed::NoteFailure(const absl::Status& status) {
-  if (!IsTemporary(status)) return end_.Update(Explained(status));
+  if (!IsTemporary(status)) return end_.Update(Explained(status, had_history_ || has_piece_));
   is_delay_new_ |= delay_.ok();
   delay_ = status;
 }

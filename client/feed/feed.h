@@ -61,6 +61,7 @@ class Feed : public std::enable_shared_from_this<Feed> {
   const Timestamp first_after_;
   // The reader may have got its keys as of `first_after_` from another cluster.
   const bool may_be_foreign_;
+  const bool had_history_;
   // It guards all that follows.
   Mutex mutex_;
   CondVar has_news_;

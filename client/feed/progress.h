@@ -38,6 +38,8 @@ struct Options {
   bool follows_name = true;
   // `after` is known to be a revision of this cluster.
   bool is_own_revision = false;
+  // The keys are known to have had history, so without it changes are lost.
+  bool had_history = false;
   // Otherwise they are in order only for each key.
   bool by_commit = true;
   // How often the resolved timestamp advances while nothing is written.

@@ -40,8 +40,8 @@ absl::Status ListKeyspaces(const AdminCall& call) {
   for (const keyspacepb::KeyspaceMeta& one : keyspaces) {
     ASSIGN_OR_RETURN(const KeyCodec codec, CodecOf(one));
     call.AddRow({one.name(), codec.group_separator()},
-                {one.id(), codec.is_hashed() ? codec.arcs() : 0, HasHistory(one.id()),
-                 one.state() == keyspacepb::ENABLED});
+                {one.id(), codec.is_hashed() ? codec.arcs() : 0,
+                 one.config().contains(kHistoryEntry), one.state() == keyspacepb::ENABLED});
   }
   return absl::OkStatus();
 }

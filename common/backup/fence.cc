@@ -1,24 +1,15 @@
 #include "common/backup/fence.h"
 
-#include <google/protobuf/unknown_field_set.h>
-
 #include <algorithm>
 #include <string>
+
+#include "common/backup/region_field.h"
 
 namespace flotilla::backup {
 namespace {
 
-constexpr int kFenceField = 10'001;
-
-const google::protobuf::UnknownField* FenceFieldOf(const metapb::Region& region) {
-  const auto& fields = metapb::Region::GetReflection()->GetUnknownFields(region);
-  for (int i = 0; i < fields.field_count(); ++i) {
-    const google::protobuf::UnknownField& field = fields.field(i);
-    if (field.number() == kFenceField && field.type() == field.TYPE_LENGTH_DELIMITED) {
-      return &field;
-    }
-  }
-  return nullptr;
+const std::string* FenceFieldOf(const metapb::Region& region) {
+  return FindField(region, RegionField::kFence);
 }
 
 }  // namespace
@@ -31,22 +22,18 @@ bool IsFenced(const metapb::Region& region) { return FenceFieldOf(region) != nul
 
 v1::Fence FenceOf(const metapb::Region& region) {
   v1::Fence fence;
-  if (const auto* field = FenceFieldOf(region)) fence.ParseFromString(field->length_delimited());
+  if (const auto* field = FenceFieldOf(region)) fence.ParseFromString(*field);
   return fence;
 }
 
 void SetFence(metapb::Region& region, const v1::Fence& fence) {
-  auto* const fields = metapb::Region::GetReflection()->MutableUnknownFields(&region);
-  fields->DeleteByNumber(kFenceField);
-  if (fence.phase() != v1::Fence::NONE) {
-    fields->AddLengthDelimited(kFenceField, fence.SerializeAsString());
-  }
+  SetField(region, RegionField::kFence,
+           fence.phase() == v1::Fence::NONE ? "" : fence.SerializeAsString());
 }
 
 bool FencesAllowMerge(const metapb::Region& a, const metapb::Region& b) {
   if (!IsFenced(a) || !IsFenced(b)) return IsFenced(a) == IsFenced(b);
-  return FenceFieldOf(a)->length_delimited() == FenceFieldOf(b)->length_delimited() &&
-         FenceOf(a).phase() == v1::Fence::STANDBY;
+  return *FenceFieldOf(a) == *FenceFieldOf(b) && FenceOf(a).phase() == v1::Fence::STANDBY;
 }
 
 void DropFenceIfOutside(metapb::Region& region) {

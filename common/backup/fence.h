@@ -1,5 +1,4 @@
-// The fence of a region lies in its metadata, in a field that the public protocol does not have.
-// So splits, changes of members, snapshots and reports to PD all carry it. Pure functions.
+// The fence of a region, which lies in its metadata (region_field.h). Pure functions.
 #ifndef FLOTILLA_COMMON_BACKUP_FENCE_H_
 #define FLOTILLA_COMMON_BACKUP_FENCE_H_
 

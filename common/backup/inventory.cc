@@ -7,8 +7,8 @@ using enum Fate;
 
 constexpr ClusterPart kClusterParts[] = {
     {"transactional keys", "cf/0 cf/2", kCarried, kCarried, kCarried, kCarried},
-    {"raw keys with history", "cf/0 cf/2", kCarried, kCarried, kCarried, kCarried},
-    {"raw keys without history", "cf/0", kCarried, kAsOfBackup, kNamed, kCarried},
+    {"raw keys of keyspaces", "cf/0 cf/2", kCarried, kCarried, kCarried, kCarried},
+    {"raw keys of API V1", "cf/0", kCarried, kAsOfBackup, kNamed, kCarried},
     {"keys of archived keyspaces", "cf/0 cf/2", kNamed, kNamed, kNamed, kCarried},
     {"old versions and locks", "cf/1 cf/2", kLeftOut, kLeftOut, kLeftOut, kCarried},
     {"keyspaces", "m/keyspace m/keyspace_name", kCarried, kCarried, kCarried, kCarried},

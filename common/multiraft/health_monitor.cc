@@ -81,6 +81,7 @@ std::vector<net::Envelope> HealthMonitor::Tick(const Readings& readings, env::In
   last_backlog_ = is_late ? now : std::max(last_backlog_, readings.last_backlog);
   symptoms_.set_is_busy(now < last_backlog_ + kBacklogMemory);
   symptoms_.set_leader_priority(config_->leader_priority);
+  symptoms_.set_wall_ms(readings.wall_ms);
   MeasureStalls(readings);
   MeasureSyncs(readings.fastest_sync);
   MeasureLinks();

@@ -59,6 +59,7 @@ class HealthMonitor {
     uint32_t missed_raft_ticks = 0;
     env::Duration fastest_sync = env::Duration::max();
     env::Instant last_backlog = env::Instant::min();
+    int64_t wall_ms = 0;
   };
 
   // `config` must outlive it.

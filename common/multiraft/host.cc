@@ -152,7 +152,8 @@ class Host::Impl {
   void Tick(net::Transport& transport) {
     HealthMonitor::Readings readings{.log = {log_writer_.queued_bytes() > 0, log_writer_.syncs()},
                                      .fastest_sync = log_writer_.TakeFastestSync(),
-                                     .last_backlog = transport.last_backlog()};
+                                     .last_backlog = transport.last_backlog(),
+                                     .wall_ms = clock_->WallMillis()};
     for (int i = 0; i < router_.workers(); ++i) {
       WorkerInbox& inbox = router_.worker(i);
       readings.missed_raft_ticks = std::max(readings.missed_raft_ticks, inbox.missed_ticks());

@@ -19,7 +19,10 @@ BackupJobsApi::BackupJobsApi(const RequestGuard* guard, MetaStore* store, const 
 
 void BackupJobsApi::GetJobs(const backup::v1::GetJobsRequest& request,
                             backup::v1::GetJobsResponse* response, rpc::Done done) {
-  if (guard_->Enter(request.header(), response->mutable_header(), done) == nullptr) return;
+  const auto state = guard_->Enter(request.header(), response->mutable_header(), done);
+  if (state == nullptr) return;
+  response->set_agreed_ms(state->AgreedMillis());
+  response->set_clocks_disagree(state->clocks_disagree());
   DescribeJobs(store_->reader(), clock_->WallMillis(), *response);
   std::move(done)(absl::OkStatus());
 }

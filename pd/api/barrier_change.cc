@@ -51,6 +51,9 @@ BarrierChange::BarrierChange(const MetaStore* store, const auth::Caller* caller,
 
 absl::Status BarrierChange::Set(uint64_t timestamp, int64_t ttl_seconds,
                                 meta::v1::Command& command) const {
+  if (ttl_seconds <= 0) {
+    return absl::InvalidArgumentError(absl::StrCat("GC barrier with a TTL of ", ttl_seconds, " s"));
+  }
   RETURN_IF_ERROR(CheckMayChange());
   meta::v1::GcBarrier& barrier = *command.mutable_set_gc_barrier()->mutable_barrier();
   barrier.set_barrier_id(id_);
@@ -67,6 +70,8 @@ absl::Status BarrierChange::Set(uint64_t timestamp, int64_t ttl_seconds,
     for (const uint32_t id : KeyspacesHeldBy(store_->reader(), caller_)) barrier.add_keyspaces(id);
   }
   barrier.set_is_private(is_own_name_ || (before_.has_value() && before_->is_private()));
+  if (before_.has_value() && before_->has_history_of())
+    barrier.set_history_of(before_->history_of());
   // A feed is renewed every second, and the same barrier again is no news.
   const bool was_long =
       before_.has_value() && (id_.starts_with(kFeedBarrierPrefix) ||

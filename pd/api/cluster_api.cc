@@ -209,6 +209,11 @@ void ClusterApi::Ping(const liveness::v1::PingRequest& request,
   if (state == nullptr) return;
   for (const uint64_t id : state->cluster.OnSymptoms(request)) response->add_missed_stores(id);
   state->cluster.OnPing(StoreId(request.store_id()));
+  if (state->clocks != nullptr) {
+    state->clocks->Hear({.is_store = true, .id = request.store_id()},
+                        request.health().symptoms().wall_ms());
+  }
+  response->set_agreed_ms(state->AgreedMillis());
   std::move(done)(absl::OkStatus());
 }
 
@@ -263,6 +268,7 @@ void StoreRegistryApi::Register(const registry::v1::RegisterRequest& request,
     }
     if (!status.ok())
       return FinishUnregistered(status, response->mutable_header(), std::move(done));
+    response->set_agreed_ms(state->AgreedMillis());
     *response->mutable_remembered() = result->register_store().memory();
     std::move(done)(absl::OkStatus());
   };

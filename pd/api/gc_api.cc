@@ -174,6 +174,13 @@ RunPlan PlanRun(const LeaderState& state, const meta::v1::GcState& points,
 
 }  // namespace
 
+absl::Status CheckTimeIsConfirmed(const LeaderState& state) {
+  const bool is_outvoted =
+      state.clocks != nullptr && state.clocks->outcome() == ClockVote::Outcome::kOutvoted;
+  if (!is_outvoted && !state.tso->IsAwaitingClock()) return absl::OkStatus();
+  return absl::UnavailableError("PD's leader is comparing its clock with those of other servers");
+}
+
 std::string CallerText(const pdpb::RequestHeader& header) {
   return absl::StrCat(header.caller_id(), header.caller_id().empty() ? "" : " at ",
                       header.caller_component());
@@ -222,6 +229,7 @@ void GcApi::Change(const Request& request, Response* response, rpc::Done done, F
   auto state = guard_->Enter(request.header(), response->mutable_header(), done);
   if (state == nullptr) return;
   absl::Status status = CheckScope(*store_, request, kScopeUseOf<Request>);
+  status.Update(CheckTimeIsConfirmed(*state));
   const int64_t now_ms = clock_->WallMillis();
   meta::v1::Command command;
   if (status.ok()) status = fill(*state, command, now_ms);
@@ -269,10 +277,6 @@ void GcApi::SetGCBarrier(const pdpb::SetGCBarrierRequest& request,
   Change(
       request, response, std::move(done),
       [&](const LeaderState&, meta::v1::Command& command, int64_t now_ms) -> absl::Status {
-        if (request.ttl_seconds() <= 0) {
-          return absl::InvalidArgumentError(
-              absl::StrCat("GC barrier with a TTL of ", request.ttl_seconds(), " s"));
-        }
         RETURN_IF_ERROR(CheckSafePoint(*store_, *clock_, request.barrier_ts()));
         return BarrierChange(store_, call.caller.get(), &request.header(), request.barrier_id(),
                              now_ms)
@@ -341,6 +345,7 @@ void GcApi::UpdateServiceGCSafePoint(const pdpb::UpdateServiceGCSafePointRequest
                              now_ms);
   meta::v1::Command command;
   const auto plan = [&]() -> absl::Status {
+    RETURN_IF_ERROR(CheckTimeIsConfirmed(*state));
     if (request.service_id() != kGcWorker && request.ttl() <= 0) return change.Delete(command);
     RETURN_IF_ERROR(CheckSafePoint(*store_, *clock_, request.safe_point()));
     if (request.service_id() != kGcWorker)

@@ -17,6 +17,10 @@ namespace flotilla::pd {
 // CheckNotAhead of PD's clock and of the timestamps that it has handed out.
 absl::Status CheckSafePoint(const MetaStore& store, const env::Clock& clock, uint64_t timestamp);
 
+// Unavailable while other servers have yet to confirm or correct the clock, by which barriers
+// expire.
+absl::Status CheckTimeIsConfirmed(const LeaderState& state);
+
 // "10.0.0.5:4711", or "CERTIFICATE at 10.0.0.5:4711".
 std::string CallerText(const pdpb::RequestHeader& header);
 

@@ -12,6 +12,7 @@
 #include "common/base/history_keyspace.h"
 #include "common/base/status_macros.h"
 #include "pd/api/audit.h"
+#include "pd/api/history_api.h"
 #include "pd/gc/gc_rules.h"
 #include "pd/keyspace/hash_ring.h"
 #include "pd/keyspace/keyspace_rules.h"
@@ -61,16 +62,17 @@ absl::Status CheckConfig(const google::protobuf::Map<std::string, std::string>& 
       " bytes, the limits are ", kMaxKeyspaceConfigEntries, " and ", kMaxKeyspaceConfigBytes));
 }
 
-absl::Status CheckHistory(const google::protobuf::Map<std::string, std::string>& config) {
+bool IsHashed(const google::protobuf::Map<std::string, std::string>& config) {
+  return config.contains("partitioning") && config.at("partitioning") != "range";
+}
+
+absl::Status CheckHistory(const LeaderState& state,
+                          const google::protobuf::Map<std::string, std::string>& config) {
   if (!config.contains(kHistoryEntry)) return absl::OkStatus();
   if (config.at(kHistoryEntry) != "true") {
     return absl::InvalidArgumentError("keyspace configuration: history is true, or is left out");
   }
-  // Each arc would delete a range at another time, which no event of user keys can express.
-  if (config.contains("partitioning") && config.at("partitioning") != "range") {
-    return absl::InvalidArgumentError("a keyspace with history must be partitioned by range");
-  }
-  return absl::OkStatus();
+  return IsHashed(config) ? CheckCanSwitchHistory(state) : absl::OkStatus();
 }
 
 }  // namespace
@@ -137,12 +139,14 @@ void KeyspaceApi::CreateKeyspace(const keyspace::v1::CreateKeyspaceRequest& requ
   if (state == nullptr) return;
   absl::Status status = CheckKeyspaceName(request.name());
   if (status.ok()) status = CheckConfig(request.config());
-  if (status.ok()) status = CheckHistory(request.config());
+  if (status.ok()) status = CheckHistory(*state, request.config());
   if (!status.ok()) return FinishWithError(status, response->mutable_header(), std::move(done));
   meta::v1::Command command;
   command.mutable_create_keyspace()->set_name(request.name());
   *command.mutable_create_keyspace()->mutable_config() = request.config();
-  command.mutable_create_keyspace()->set_has_history(request.config().contains(kHistoryEntry));
+  // A client of release 0.5.0 takes a keyspace with the bit for one that is partitioned by range.
+  command.mutable_create_keyspace()->set_has_history(request.config().contains(kHistoryEntry) &&
+                                                     !IsHashed(request.config()));
   AuditNote note(request.header(), "create", absl::StrCat("keyspace ", request.name()));
   note.Add("keyspace", "", request.name());
   for (const auto& [name, value] : request.config()) note.Add(name, "", value);

@@ -202,6 +202,11 @@ void MembershipApi::TransferLeader(const membership::v1::TransferLeaderRequest& 
                                    rpc::Done done) {
   const auto state = guard_->Enter(request.header(), response->mutable_header(), done);
   if (state == nullptr) return;
+  if (state->clocks != nullptr && state->clocks->Dissents({.id = request.member_id()})) {
+    const absl::Status refused = absl::FailedPreconditionError(absl::StrCat(
+        NameOf(request.member_id()), " cannot lead until its clock agrees with most others"));
+    return FinishWithError(refused, response->mutable_header(), std::move(done));
+  }
   // While this one still leads. The request is repeated until another one does.
   const bool is_likely = members_->IsAnswering(PeerId(request.member_id()), clock_->Now());
   if (is_likely && audited_transfer_.exchange(state->term.value()) != state->term.value()) {

@@ -96,7 +96,7 @@ HealthFinding Ailment::Of(const std::string& server, const std::string& address)
   HealthFinding finding;
   finding.set_server(server);
   finding.set_cause(cause);
-  finding.set_text(fmt::format("{} at {} {}", server, address, text));
+  finding.set_text(fmt::format("{}{}{} {}", server, address.empty() ? "" : " at ", address, text));
   finding.set_is_failure(is_failure);
   return finding;
 }

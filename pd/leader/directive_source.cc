@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "common/base/history_keyspace.h"
 #include "common/base/log.h"
 #include "common/base/status_macros.h"
 #include "pd/keyspace/keyspace_rules.h"
@@ -69,11 +70,18 @@ absl::StatusOr<OptionTexts> ReadOptionTexts(const MetaReader& reader) {
 
 std::vector<std::string> DirectiveSource::AddKeyspace(const keyspacepb::KeyspaceMeta& keyspace) {
   const KeyspaceLayout layout = LayoutOrNone(keyspace);
-  if (layout.arcs > 0 || layout.replicas > 0) {
-    MutexLock lock(mutex_);
-    keyspaces_[KeyspaceId(keyspace.id())] = layout;
+  MutexLock lock(mutex_);
+  if (layout.arcs > 0 || layout.replicas > 0) keyspaces_[KeyspaceId(keyspace.id())] = layout;
+  switched_.erase(keyspace.id());
+  if (keyspace.config().contains(kHistoryEntry) != HasHistoryBit(keyspace.id())) {
+    switched_.insert(keyspace.id());
   }
   return BordersOf(keyspace, layout);
+}
+
+absl::btree_set<uint32_t> DirectiveSource::SwitchedKeyspaces() const {
+  MutexLock lock(mutex_);
+  return switched_;
 }
 
 std::vector<std::string> DirectiveSource::RemoveKeyspace(const keyspacepb::KeyspaceMeta& keyspace) {
@@ -87,6 +95,7 @@ std::vector<std::string> DirectiveSource::RemoveKeyspace(const keyspacepb::Keysp
   }
   MutexLock lock(mutex_);
   keyspaces_.erase(KeyspaceId(keyspace.id()));
+  switched_.erase(keyspace.id());
   return borders;
 }
 

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "absl/container/btree_map.h"
+#include "absl/container/btree_set.h"
 #include "common/base/mutex.h"
 #include "common/env/clock.h"
 #include "pd/meta/meta_store.h"
@@ -40,6 +41,8 @@ class DirectiveSource {
   // A keyspace was deleted. Refresh comes afterwards. Returns where regions need not be cut any
   // more.
   std::vector<std::string> RemoveKeyspace(const keyspacepb::KeyspaceMeta& keyspace);
+  // The ids of the registered keyspaces whose history is not what their id says.
+  absl::btree_set<uint32_t> SwitchedKeyspaces() const;
   // Publishes the stored state to the board: at the start, and after each command that changes it.
   void Refresh();
   // Refreshes if a temporary option or label has ended since.
@@ -63,6 +66,7 @@ class DirectiveSource {
   int64_t expires_at_ms_ ABSL_GUARDED_BY(mutex_) = std::numeric_limits<int64_t>::max();
   // The keyspaces that have a layout of their own.
   absl::btree_map<KeyspaceId, KeyspaceLayout> keyspaces_ ABSL_GUARDED_BY(mutex_);
+  absl::btree_set<uint32_t> switched_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace flotilla::pd

@@ -102,7 +102,7 @@ void GcDriver::Tick(const std::shared_ptr<LeaderState>& state) {
              NameOfCollector(status));
   }
   if (!is_on) automatic_since_ = now;
-  if (is_on && !yields) MaybeAdvance(*state, config, status);
+  if (is_on && !yields && !state->clocks_disagree()) MaybeAdvance(*state, config, status);
   ReportLag(*state, status, is_on ? LagMillis(*state, status) : 0);
   // Also for the safe points of an application.
   rounds.MaybeOpen({status.txn_safe_point(), status.holds()}, config.notice);

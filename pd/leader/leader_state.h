@@ -11,6 +11,7 @@
 #include "common/base/ids.h"
 #include "common/base/release.h"
 #include "common/env/clock.h"
+#include "pd/cluster/clock_vote.h"
 #include "pd/cluster/cluster.h"
 #include "pd/cluster/heartbeat_streams.h"
 #include "pd/cluster/store_reports.h"
@@ -58,7 +59,12 @@ struct LeaderState {
     return stored.status();
   }
 
+  int64_t AgreedMillis() const { return clocks == nullptr ? 0 : clocks->AgreedMillis(); }
+  bool clocks_disagree() const { return clocks != nullptr && clocks->is_disputed(); }
+
   const Term term;
+  // It is the member's, and outlives the state. Null: the member trusts its own clock.
+  ClockVote* clocks = nullptr;
   ClusterId cluster_id;
   // Set once the cluster is bootstrapped; before it there are no stores and no regions.
   std::atomic<bool> bootstrapped{false};

@@ -1,5 +1,6 @@
 #include "pd/leader/leadership.h"
 
+#include <cstdlib>
 #include <utility>
 
 #include "common/base/check.h"
@@ -20,6 +21,11 @@ constexpr env::Duration kHandOnInterval = std::chrono::milliseconds(700);
 
 Release HighestVersion(const ScheduleConfig& config) {
   return config.raise_cluster_version ? kNewestClusterVersion : kOldestClusterVersion;
+}
+
+// Feeds take a timestamp from before the founding for one of another cluster.
+int64_t TimestampFloorOf(const meta::v1::ClusterMeta& cluster) {
+  return std::max(cluster.tso_limit_ms(), cluster.created_at_ms() - 1);
 }
 
 }  // namespace
@@ -149,6 +155,7 @@ bool Leadership::RunOnce() {
     if (StillLeads(*state_)) {
       state_->directive_source.FollowTime();
       state_->cluster.JudgeHealth(members_.judge());
+      MaybeReleaseTimestamps();
       state_->coordinator->Tick();
       version_keeper_.Tick(state_);
       gc_driver_.Tick(state_);
@@ -166,6 +173,28 @@ void Leadership::HandOnIfSilent(env::Instant now) {
     LOG_WARN("PD leader: no lease in term {}, transferring leadership", state_->term);
     hand_on_at_ = now + kHandOnInterval;
     members_.hand_on();
+  }
+}
+
+// Timestamps never go back, so a first one from a wrong clock would misdate all later commits.
+void Leadership::HoldTimestampsIfUnconfirmed(LeaderState& state,
+                                             const meta::v1::ClusterMeta& cluster) {
+  if (state.clocks == nullptr || state.clocks->time().is_set() || state.cluster.Stores().empty())
+    return;
+  const int64_t floor_ms = TimestampFloorOf(cluster);
+  if (std::abs(clock_->WallMillis() - floor_ms) > ClockVote::kToleranceMs)
+    state.tso->Hold(floor_ms);
+}
+
+void Leadership::MaybeReleaseTimestamps() {
+  // Stores that run have reached a new leader by then.
+  constexpr env::Duration kPatience = std::chrono::seconds(5);
+  const std::optional<env::Duration> waited = state_->tso->LongestHeld();
+  if (!waited.has_value()) return;
+  const ClockVote& clocks = *state_->clocks;
+  if (clocks.time().is_set() ||
+      (*waited >= kPatience && clocks.outcome() != ClockVote::Outcome::kOutvoted)) {
+    state_->tso->Release();
   }
 }
 
@@ -191,6 +220,11 @@ void Leadership::Handle(const Prepared& event) {
 }
 
 void Leadership::Begin() {
+  if (members_.clocks != nullptr) {
+    members_.count_clocks();
+    // If no other member takes over, this one leads with the majority's time in a moment.
+    if (members_.clocks->outcome() == ClockVote::Outcome::kOutvoted) return members_.hand_on();
+  }
   const meta::v1::ClusterMeta cluster = MustRead(store_->reader().Cluster());
   if (cluster.cluster_id() != 0) {
     Lead(cluster);
@@ -214,6 +248,7 @@ void Leadership::Prepare(meta::v1::Command command) {
 void Leadership::Lead(const meta::v1::ClusterMeta& cluster) {
   auto state = std::make_shared<LeaderState>(*term_, clock_, options_.schedule, store_);
   state->cluster_id = ClusterId(cluster.cluster_id());
+  state->clocks = members_.clocks;
   state->bootstrapped = cluster.bootstrapped();
   state->version = VersionOf(cluster);
   const MetaReader reader = store_->reader();
@@ -223,14 +258,16 @@ void Leadership::Lead(const meta::v1::ClusterMeta& cluster) {
                                FromProto(MustRead(reader.StoreSettings(store.id()))));
   }
   AddCallbacks(state, cluster);
+  HoldTimestampsIfUnconfirmed(*state, cluster);
   // The last leader saved its limit at most one window ahead of its timestamps.
   const int64_t now_ms = state->tso->PhysicalNow();
   state->timestamps.Begin(
       cluster.tso_limit_ms() == 0 ? now_ms : cluster.tso_limit_ms() - options_.tso_window_ms,
       now_ms);
   // The default keyspace is not cut out: it shares the first regions with whatever has no keyspace.
-  for (const keyspacepb::KeyspaceMeta& keyspace : MustRead(reader.Keyspaces(1, 0))) {
-    state->coordinator->splits().AddBorders(state->directive_source.AddKeyspace(keyspace));
+  for (const keyspacepb::KeyspaceMeta& keyspace : MustRead(reader.Keyspaces(0, 0))) {
+    const std::vector<std::string> borders = state->directive_source.AddKeyspace(keyspace);
+    if (keyspace.id() != 0) state->coordinator->splits().AddBorders(borders);
   }
   state->directive_source.Refresh();
   if (VersionOf(cluster) < kOldestClusterVersion) {
@@ -275,10 +312,8 @@ void Leadership::AddCallbacks(const std::shared_ptr<LeaderState>& state,
   // The parts live in the state, so their callbacks must not keep it alive; what they start does,
   // until it ends.
   const std::weak_ptr<LeaderState> weak = state;
-  // Feeds take a timestamp from before the founding for one of another cluster.
-  const int64_t floor_ms = std::max(cluster.tso_limit_ms(), cluster.created_at_ms() - 1);
   state->tso = std::make_unique<TsoOracle>(
-      clock_, floor_ms,
+      clock_, TimestampFloorOf(cluster),
       [store = store_, weak](int64_t limit_ms, absl::AnyInvocable<void(absl::Status) &&> done) {
         std::shared_ptr<LeaderState> held = weak.lock();
         CHECK(held != nullptr) << "a timestamp was requested after the leadership ended";

@@ -74,7 +74,7 @@ struct LeadershipOptions {
   uint64_t id_reservation = kIdReservation;
 };
 
-// Both return at once.
+// They return at once.
 struct MemberActions {
   // Asks another member to lead.
   absl::AnyInvocable<void()> hand_on;
@@ -82,6 +82,9 @@ struct MemberActions {
   absl::AnyInvocable<std::vector<HealthFinding>()> judge = [] {
     return std::vector<HealthFinding>();
   };
+  // Both or neither. `judge` counts the clocks too.
+  ClockVote* clocks = nullptr;
+  absl::AnyInvocable<void()> count_clocks = nullptr;
 };
 
 class Leadership final : public env::Stage {
@@ -126,6 +129,8 @@ class Leadership final : public env::Stage {
   using Event = std::variant<Elected, SteppedDown, Prepared>;
 
   void HandOnIfSilent(env::Instant now);
+  void HoldTimestampsIfUnconfirmed(LeaderState& state, const meta::v1::ClusterMeta& cluster);
+  void MaybeReleaseTimestamps();
   void Handle(const Elected& event);
   void Handle(const SteppedDown& event);
   void Handle(const Prepared& event);

@@ -1,6 +1,7 @@
 #include "pd/member/replica.h"
 
 #include <algorithm>
+#include <cstdlib>
 #include <iterator>
 #include <map>
 #include <utility>
@@ -36,7 +37,7 @@ absl::StatusOr<std::unique_ptr<Replica>> Replica::Open(const ReplicaOptions& opt
 
 Replica::Replica(const ReplicaOptions& options, ReplicaDependencies dependencies,
                  const MemberList& configured)
-    : deps_(std::move(dependencies)), members_(configured, deps_.kv_engine) {
+    : deps_(std::move(dependencies)), clocks_(deps_.clock), members_(configured, deps_.kv_engine) {
   members_.OnFloor(members_.self().id, deps_.floor);
   multiraft::HostConfig host_config = options.host;
   host_config.store_id = StoreId(members_.self().id.value());
@@ -53,14 +54,14 @@ Replica::Replica(const ReplicaOptions& options, ReplicaDependencies dependencies
   host_dependencies.metrics = deps_.metrics;
   host_dependencies.fail_stop = deps_.fail_stop;
   host_ = std::make_unique<multiraft::Host>(host_config, host_dependencies);
-  store_ = std::make_unique<RaftMetaStore>(deps_.clock, host_.get(), deps_.kv_engine, &members_);
+  store_ = std::make_unique<RaftMetaStore>(&clock(), host_.get(), deps_.kv_engine, &members_);
   membership_ = std::make_unique<Membership>(deps_.clock, host_.get(), &members_);
   leadership_ = std::make_unique<Leadership>(
-      deps_.clock, deps_.random.Fork("leadership"),
+      &clock(), deps_.random.Fork("leadership"),
       LeadershipOptions{options.schedule, options.tso_window_ms, options.id_reservation},
       store_.get(), lease_);
-  leadership_->SetMembers(
-      {[this] { TransferLeadershipAway(); }, [this] { return JudgeMembers(); }});
+  leadership_->SetMembers({[this] { TransferLeadershipAway(); }, [this] { return JudgeMembers(); },
+                           &clocks_, [this] { CountClocks(host_->Health()); }});
   leadership_->SetWaker(deps_.scheduler->Add(leadership_.get()));
 }
 
@@ -143,6 +144,47 @@ void Replica::TransferLeadershipAway() {
   });
 }
 
+std::vector<ClockVote::Dissent> Replica::CountClocks(const liveness::v1::ServerHealth& health) {
+  for (const liveness::v1::Link& link : health.links()) {
+    clocks_.Hear({.is_store = false, .id = link.to()}, link.symptoms().wall_ms());
+  }
+  return clocks_.Count([this] {
+    const auto is_in_use = [](const metapb::Store& store) {
+      return store.state() != metapb::Tombstone;
+    };
+    return members_.conf_state().voters.size() +
+           std::ranges::count_if(MustRead(store_->reader().Stores()), is_in_use);
+  });
+}
+
+std::vector<HealthFinding> Replica::JudgeClocks(const liveness::v1::ServerHealth& health,
+                                                std::map<uint64_t, Ailment>& outliers) {
+  // A delayed report looks like a wrong clock, so these findings must last, as those on slowness.
+  const auto ailment = [](std::string text) {
+    return Ailment{.cause = "wrong_clock", .text = std::move(text), .is_slowness = true};
+  };
+  const env::Instant now = deps_.clock->Now();
+  const uint64_t self = members_.self().id.value();
+  std::vector<HealthFinding> findings;
+  for (const auto& [server, ahead_ms] : CountClocks(health)) {
+    const Ailment wrong =
+        ailment(absl::StrCat("has a clock that is ", (std::abs(ahead_ms) + 500) / 1000,
+                             ahead_ms > 0 ? " s ahead of" : " s behind", " most others; set it"));
+    if (!server.has_value() || !server->is_store) {
+      outliers[server.has_value() ? server->id : self] = wrong;
+    } else if (wrong_clocks_.Counts(wrong, now, server->id)) {
+      findings.push_back(wrong.Of(absl::StrCat("store ", server->id), ""));
+      findings.back().set_store_id(server->id);
+    }
+  }
+  const Ailment split = ailment(
+      "finds no majority of servers whose clocks agree, so nothing is deleted by age; set them");
+  if (clocks_.outcome() == ClockVote::Outcome::kNoMajority && wrong_clocks_.Counts(split, now, 0)) {
+    findings.push_back(split.Of("PD member " + members_.self().name, members_.self().address));
+  }
+  return findings;
+}
+
 std::vector<HealthFinding> Replica::JudgeMembers() {
   constexpr env::Duration kHandOverInterval = std::chrono::seconds(5);
   const liveness::v1::ServerHealth health = host_->Health();
@@ -151,8 +193,8 @@ std::vector<HealthFinding> Replica::JudgeMembers() {
   for (const liveness::v1::Link& link : health.links()) {
     if (link.has_symptoms()) servers[link.to()] = &link.symptoms();
   }
-  std::vector<HealthFinding> findings;
   std::map<uint64_t, Ailment> outliers = FindOutliers(servers);
+  std::vector<HealthFinding> findings = JudgeClocks(health, outliers);
   MaybeYield(health, outliers);
   const env::Instant now = deps_.clock->Now();
   std::erase_if(outliers,
@@ -169,7 +211,7 @@ std::vector<HealthFinding> Replica::JudgeMembers() {
     if (const std::optional<Member> member = members_.Find(PeerId(id)))
       findings.push_back(disk->Of("PD member " + member->name, member->address));
   }
-  if (!outliers.contains(self) || now < next_hand_over_) return findings;
+  if (!outliers.contains(self) || servers.empty() || now < next_hand_over_) return findings;
   next_hand_over_ = now + kHandOverInterval;
   LOG_WARN("PD leader: handing over, because this member {}", outliers.at(self).text);
   // One of them may decline, so they are asked in turn.

@@ -68,6 +68,8 @@ class Replica final : public multiraft::Tenant {
   // Takes part in Raft. Once; thread-safe.
   absl::Status Join();
 
+  // Its wall time is that of the majority of the servers.
+  const env::Clock& clock() const { return clocks_.time(); }
   MetaStore& store() { return *store_; }
   Leadership& leadership() { return *leadership_; }
   Members& members() { return members_; }
@@ -102,10 +104,16 @@ class Replica final : public multiraft::Tenant {
   absl::Status MakeFirstState();
   // On the leadership's thread; see MemberActions.
   std::vector<HealthFinding> JudgeMembers();
+  std::vector<ClockVote::Dissent> CountClocks(const liveness::v1::ServerHealth& health);
+  // Adds members with a wrong clock to `outliers`, and returns the other findings on clocks.
+  std::vector<HealthFinding> JudgeClocks(const liveness::v1::ServerHealth& health,
+                                         std::map<uint64_t, Ailment>& outliers);
   void MaybeYield(const liveness::v1::ServerHealth& health,
                   const std::map<uint64_t, Ailment>& outliers);
 
   const ReplicaDependencies deps_;
+  ClockVote clocks_;
+  SlownessFilter wrong_clocks_;
   Members members_;
   KeyHistory keys_;
   env::Instant next_hand_over_;

@@ -121,7 +121,7 @@ absl::Status ApplyJobsChange(backup::v1::Jobs& jobs, const JobsChange& change, i
 }  // namespace
 
 absl::Status CheckJobsChange(const JobsChange& change) {
-  constexpr size_t kMaxChangeBytes = 64 << 10;
+  constexpr size_t kMaxChangeBytes = 128 << 10;
   constexpr size_t kMaxNameBytes = 64;
   if (change.change_case() == JobsChange::CHANGE_NOT_SET || change.has_record_run() ||
       change.timestamp() != 0 || change.record_takeover().timestamp() != 0) {

@@ -115,6 +115,20 @@ MetaCommands::ResultOr MetaCommands::Do(const meta::v1::UpdateKeyspaceState& com
   return result;
 }
 
+MetaCommands::ResultOr MetaCommands::Do(const meta::v1::SwitchHistory& command) {
+  std::optional<keyspacepb::KeyspaceMeta> keyspace =
+      MustRead(reader_->Keyspace(command.keyspace_id()));
+  if (!keyspace.has_value()) {
+    return absl::NotFoundError(absl::StrCat("keyspace ", command.keyspace_id(), " does not exist"));
+  }
+  keyspace->mutable_config()->erase(kHistoryEntry);
+  if (command.is_on()) (*keyspace->mutable_config())[kHistoryEntry] = "true";
+  Put(KeyspaceKey(keyspace->id()), *keyspace);
+  meta::v1::Result result;
+  *result.mutable_keyspace() = *std::move(keyspace);
+  return result;
+}
+
 MetaCommands::ResultOr MetaCommands::Do(const usage::v1::Quota& change) {
   if (!MustRead(reader_->Keyspace(change.keyspace_id())).has_value()) {
     return absl::NotFoundError(absl::StrCat("keyspace \"", change.keyspace(), "\" does not exist"));

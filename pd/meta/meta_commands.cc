@@ -110,6 +110,8 @@ MetaCommands::ResultOr MetaCommands::CarryOthers(const meta::v1::Command& comman
   switch (command.body_case()) {
     case meta::v1::Command::kRecordAudit:
       return Do(command.record_audit());
+    case meta::v1::Command::kSwitchHistory:
+      return Do(command.switch_history());
     case meta::v1::Command::kDeleteKeyspace:
       return Do(command.delete_keyspace());
     case meta::v1::Command::kSetRegionLabels:

@@ -60,6 +60,7 @@ class MetaCommands {
   ResultOr Do(const meta::v1::DeleteKeyspace& command);
   ResultOr Do(const meta::v1::CreateKeyspace& command);
   ResultOr Do(const meta::v1::UpdateKeyspaceState& command);
+  ResultOr Do(const meta::v1::SwitchHistory& command);
   keyspacepb::KeyspaceMeta AddKeyspace(uint32_t id, std::string_view name);
   // In backup_jobs.cc.
   ResultOr Do(const backup::v1::JobsChange& command);

@@ -57,7 +57,7 @@ void AddKeyspaces(const pdrecovery::v1::Order& order, Pairs& pairs) {
   const auto add = [&](keyspacepb::KeyspaceMeta keyspace) {
     if (pairs.contains(KeyspaceKey(keyspace.id()))) return;
     keyspace.set_state(keyspacepb::ENABLED);
-    if (HasHistory(keyspace.id())) (*keyspace.mutable_config())[kHistoryEntry] = "true";
+    if (HasHistoryBit(keyspace.id())) (*keyspace.mutable_config())[kHistoryEntry] = "true";
     keyspace.set_created_at(order.recovered_at_ms() / 1000);
     keyspace.set_state_changed_at(order.recovered_at_ms() / 1000);
     pairs[KeyspaceKey(keyspace.id())] = keyspace.SerializeAsString();

@@ -132,6 +132,7 @@ PdService::PdService(const Parts& parts)
       splits_(&guard_, parts.store, parts.clock),
       gc_(&guard_, parts.store, parts.clock),
       keyspaces_(&guard_, parts.store),
+      history_(&guard_, parts.store, parts.clock),
       repairs_(&guard_, parts.store, parts.clock),
       operators_(&guard_, parts.store),
       stores_(&guard_, parts.store),
@@ -228,6 +229,11 @@ void PdService::BindRegions(rpc::MethodBinder& binder) {
 }
 
 void PdService::BindGc(rpc::MethodBinder& binder) {
+  binder.Bind({"flotilla.history.v1.History/Switch", kAdmins}, &HistoryApi::Switch, &history_);
+  binder.Bind({"flotilla.history.v1.History/Hold", kClients | kPdMembers | kUsers},
+              &HistoryApi::Hold, &history_);
+  binder.Bind({"flotilla.history.v1.History/GetWish", kAllRoles | kUsers}, &HistoryApi::GetWish,
+              &history_);
   binder.Bind({"pdpb.PD/GetGCSafePoint", kAllRoles | kUsers}, &GcApi::GetGCSafePoint, &gc_);
   binder.Bind({"pdpb.PD/UpdateGCSafePoint", kAdmins}, &GcApi::UpdateGCSafePoint, &gc_);
   binder.Bind({"pdpb.PD/UpdateServiceGCSafePoint", kClients | kUsers},

@@ -11,6 +11,7 @@
 #include "pd/api/cluster_api.h"
 #include "pd/api/gc_api.h"
 #include "pd/api/heartbeat_api.h"
+#include "pd/api/history_api.h"
 #include "pd/api/keyspace_api.h"
 #include "pd/api/membership_api.h"
 #include "pd/api/operator_api.h"
@@ -100,6 +101,7 @@ class PdService {
   SplitApi splits_;
   GcApi gc_;
   KeyspaceApi keyspaces_;
+  HistoryApi history_;
   RepairApi repairs_;
   OperatorApi operators_;
   StoreSteeringApi stores_;

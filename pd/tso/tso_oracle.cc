@@ -47,6 +47,7 @@ void TsoOracle::Allocate(uint32_t count, Callback callback) {
           absl::StrCat("more than ", kTsoMaxWaiting, " timestamp requests wait"));
     } else {
       FollowClock();
+      if (is_held_ && !needed_since_.has_value()) needed_since_ = clock_->Now();
       // Waiting requests are served first.
       answered = waiting_.empty() && TryAllocate(count, result);
       if (!answered) waiting_.push_back({count, std::move(callback)});
@@ -62,6 +63,37 @@ int64_t TsoOracle::PhysicalNow() {
   MutexLock lock(mutex_);
   FollowClock();
   return physical_ms();
+}
+
+// No limit is saved while it is held, and without one nothing is handed out.
+void TsoOracle::Hold(int64_t saved_limit_ms) {
+  MutexLock lock(mutex_);
+  is_held_ = true;
+  physical_ns_ = (saved_limit_ms + 1) * kNanosPerMilli;
+}
+
+bool TsoOracle::IsAwaitingClock() {
+  MutexLock lock(mutex_);
+  if (is_held_ && !needed_since_.has_value()) needed_since_ = clock_->Now();
+  return is_held_;
+}
+
+std::optional<env::Duration> TsoOracle::LongestHeld() {
+  MutexLock lock(mutex_);
+  if (!is_held_) return std::nullopt;
+  return needed_since_.has_value() ? clock_->Now() - *needed_since_ : env::Duration();
+}
+
+void TsoOracle::Release() {
+  int64_t wanted_limit = 0;
+  {
+    MutexLock lock(mutex_);
+    is_held_ = false;
+    physical_ns_ = std::max(physical_ns_, clock_->WallMillis() * kNanosPerMilli);
+    last_look_ = clock_->Now();
+    if (!waiting_.empty()) wanted_limit = WantedLimit();
+  }
+  if (wanted_limit != 0) Save(wanted_limit);
 }
 
 void TsoOracle::Close(const absl::Status& reason) {
@@ -105,7 +137,7 @@ bool TsoOracle::TryAllocate(uint32_t count, absl::StatusOr<Timestamp>& result) {
 
 int64_t TsoOracle::WantedLimit() {
   // Renewed when half of the window is used, so that no request waits while requests keep coming.
-  if (saving_ || limit_ms_ - physical_ms() > window_ms_ / 2) return 0;
+  if (is_held_ || saving_ || limit_ms_ - physical_ms() > window_ms_ / 2) return 0;
   saving_ = true;
   return physical_ms() + window_ms_;
 }

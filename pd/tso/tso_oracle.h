@@ -7,7 +7,8 @@
 // The physical part follows the wall clock, but at no less than half and no more than twice the
 // pace of the monotonic clock: a wall clock that jumps a year ahead for a minute leaves the
 // timestamps at most a minute ahead, and one that is set back slows them down without stopping what
-// depends on their advance. Only the start of a leadership trusts the wall clock as it is.
+// depends on their advance. Only the start of a leadership trusts the wall clock as it is, for
+// which it may be held until other servers have confirmed the clock.
 //
 // Thread-safe.
 #ifndef FLOTILLA_PD_TSO_TSO_ORACLE_H_
@@ -15,6 +16,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <optional>
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
@@ -57,6 +59,15 @@ class TsoOracle {
   // The physical part of a timestamp that would be handed out now.
   int64_t PhysicalNow();
 
+  // Requests wait until Release. REQUIRES: there has been none.
+  void Hold(int64_t saved_limit_ms);
+  // Whether it is held, for a caller that needs the clock. That counts like a request that waits.
+  bool IsAwaitingClock();
+  // For how long it has been needed. None: it is not held.
+  std::optional<env::Duration> LongestHeld();
+  // Begins at the wall clock, like a new oracle. REQUIRES: it is held.
+  void Release();
+
   // The leadership ended: requests that wait, and all later ones, get `reason`.
   void Close(const absl::Status& reason);
 
@@ -97,6 +108,8 @@ class TsoOracle {
   // Timestamps are below it. Saved; 0 before the first save.
   int64_t limit_ms_ ABSL_GUARDED_BY(mutex_) = 0;
   bool saving_ ABSL_GUARDED_BY(mutex_) = false;
+  bool is_held_ ABSL_GUARDED_BY(mutex_) = false;
+  std::optional<env::Instant> needed_since_ ABSL_GUARDED_BY(mutex_);
   absl::Status closed_ ABSL_GUARDED_BY(mutex_);
   std::deque<Waiting> waiting_ ABSL_GUARDED_BY(mutex_);
 };

@@ -305,7 +305,9 @@ void BackupApi::ImportInto(const RegionView& view, const backup::v1::ImportReque
   if (!write.ok()) return Reply(write.status(), response, std::move(done));
   multiraft::Proposal proposal;
   proposal.command = *std::move(write);
-  if (store_.tables->Wants(proposal.command, /*is_bulk=*/true)) {
+  const bool has_history =
+      !request.transactional() && view.region.history().Records(/*has_bit=*/false);
+  if (!has_history && store_.tables->Wants(proposal.command, /*is_bulk=*/true)) {
     proposal.command = store_.tables->ConvertNow(std::move(proposal.command));
     proposal.own_entry = true;
   }

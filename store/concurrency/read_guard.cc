@@ -10,6 +10,12 @@
 #include "tikv/errorpb.pb.h"
 
 namespace flotilla::store {
+namespace {
+
+// Clients ask for a timestamp once a second while they hold locks, but must find PD's new leader.
+constexpr env::Duration kGraceAfterJump = std::chrono::seconds(5);
+
+}  // namespace
 
 void ReadGuard::Raise(txn::Timestamp version) {
   txn::Timestamp before = max_ts_.load();
@@ -40,11 +46,37 @@ void ReadGuard::RaiseAfterCheck(txn::Timestamp version, pdclient::StatusCallback
   });
 }
 
+void ReadGuard::NoteTime(txn::Timestamp timestamp, env::Instant asked) {
+  const env::Instant now = clock_->Now();
+  const auto pd_ms = static_cast<int64_t>(txn::MillisOf(timestamp));
+  const int64_t offset_ms = pd_ms - env::Millis(now.time_since_epoch());
+  MutexLock lock(jump_mutex_);
+  const int64_t jump_ms = offset_ms - highest_offset_ms_;
+  highest_offset_ms_ = pd_ms - env::Millis(asked.time_since_epoch());
+  if (jump_ms > env::Millis(kMaxLead)) {
+    std::erase_if(jumps_, [now](const Jump& old) { return now >= old.seen_at + kGraceAfterJump; });
+    jumps_.push_back({now, pd_ms, jump_ms});
+  }
+  pd_offset_ms_ = offset_ms;
+}
+
+int64_t ReadGuard::RecentJumpMillis(txn::Timestamp start_ts) const {
+  const env::Instant now = clock_->Now();
+  const auto start_ms = static_cast<int64_t>(txn::MillisOf(start_ts));
+  int64_t sum_ms = 0;
+  MutexLock lock(jump_mutex_);
+  for (const Jump& jump : jumps_) {
+    if (now >= jump.seen_at + kGraceAfterJump) continue;
+    sum_ms += std::clamp<int64_t>(jump.to_ms - start_ms, 0, jump.by_ms);
+  }
+  return sum_ms;
+}
+
 void ReadGuard::Sync(pdclient::Callback<txn::Timestamp> done) {
-  pd_->GetTimestamps(1, [this, done = std::move(done)](absl::StatusOr<txn::Timestamp> now) mutable {
+  pd_->GetTimestamps(1, [this, asked = clock_->Now(),
+                         done = std::move(done)](absl::StatusOr<txn::Timestamp> now) mutable {
     if (now.ok()) {
-      pd_offset_ms_ =
-          static_cast<int64_t>(txn::MillisOf(*now)) - env::Millis(clock_->Now().time_since_epoch());
+      NoteTime(*now, asked);
       Raise(*now);
     }
     std::move(done)(std::move(now));

@@ -79,6 +79,10 @@ class ReadGuard {
   // Raises it to a new timestamp from PD, and returns that.
   void Sync(pdclient::Callback<txn::Timestamp> done);
 
+  // By how much timestamps have jumped ahead since `start_ts` within the last few seconds, as under
+  // a new leader of PD. A lock must not age by that before its client has had the time to renew it.
+  int64_t RecentJumpMillis(txn::Timestamp start_ts) const;
+
   enum class Commit { kToBeChosen, kDecided };
   // Returns the max-read timestamp, and raises the lock's min_commit_ts above it unless the commit
   // is decided.
@@ -105,7 +109,15 @@ class ReadGuard {
     std::vector<MemoryLock*> range_locks ABSL_GUARDED_BY(mutex);
   };
 
+  struct Jump {
+    env::Instant seen_at;
+    int64_t to_ms = 0;
+    int64_t by_ms = 0;
+  };
+
   void Raise(txn::Timestamp version);
+  // PD has allocated the timestamp since `asked`.
+  void NoteTime(txn::Timestamp timestamp, env::Instant asked);
   size_t ShardOf(RegionId region_id) const { return region_id.value() % shards_.size(); }
 
   pdclient::PdClient* const pd_;
@@ -113,6 +125,10 @@ class ReadGuard {
   std::atomic<txn::Timestamp> max_ts_{0};
   // PD's time minus the monotonic clock, as of the last answer.
   std::atomic<int64_t> pd_offset_ms_{INT64_MIN / 2};
+  mutable Mutex jump_mutex_;
+  // As `pd_offset_ms_`, but an upper bound.
+  int64_t highest_offset_ms_ ABSL_GUARDED_BY(jump_mutex_) = INT64_MAX / 2;
+  std::vector<Jump> jumps_ ABSL_GUARDED_BY(jump_mutex_);
   std::atomic<size_t> readers_{0};
   std::array<Shard, 31> shards_;
 };

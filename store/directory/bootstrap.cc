@@ -290,6 +290,9 @@ absl::Status Begin(const StartingData& data, pdclient::PdClient& pd, const metap
         "PD refuses store ", self.id(), " at ", self.address(), ": ", answer.status().ToString()));
   }
   if (answer->generation() == 0) return OlderCopy(data, start, answer->remembered());
+  if (data.agreed_time != nullptr && answer->agreed_ms() != 0) {
+    data.agreed_time->Set(answer->agreed_ms(), data.agreed_time->Now());
+  }
   generation = {answer->generation(), 0};
   return WriteGeneration(data, generation);
 }

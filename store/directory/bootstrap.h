@@ -22,6 +22,7 @@
 #include "common/base/ids.h"
 #include "common/base/release.h"
 #include "common/engine/kv_engine.h"
+#include "common/env/adjusted_clock.h"
 #include "common/env/clock.h"
 #include "common/env/file_system.h"
 #include "common/env/random.h"
@@ -118,6 +119,8 @@ struct StartingData {
   std::string dir;
   // The durable position of its log engine.
   uint64_t position = 0;
+  // Registering sets it, if the servers have agreed on a time. May be null.
+  env::AdjustedClock* agreed_time = nullptr;
 };
 
 // Registers this store with PD; returns the generation of this start. While PD receives its

@@ -152,6 +152,7 @@ absl::Status ChangeJob::Finish() {
 bool ChangeJob::MayHaveLostChanges(const Erasure& erasure) const {
   // The contents of raw keys are derived from their present values.
   if (erasure.kind == Erasure::Kind::kValues) return request().contents();
+  if (erasure.keeps_history()) return false;
   if (!written_.has_value()) return true;
   const auto key = std::ranges::lower_bound(*written_, erasure.range.start);
   return key != written_->end() && erasure.range.Contains(*key);

@@ -8,6 +8,7 @@
 #include "common/base/status_macros.h"
 #include "common/errors/errors.h"
 #include "store/feed/change_job.h"
+#include "store/operation/switch_history.h"
 #include "store/request/method.h"
 
 namespace flotilla::store {
@@ -73,10 +74,7 @@ absl::Status FeedApi::Prepare(const feed::v1::ReadRequest& request, TxnRead& rea
   if (request.transactional()) return parts_.txn->SetScanRanges(context, start, end, read);
   RETURN_IF_ERROR(store_.codec->CheckContext(context));
   RETURN_IF_ERROR(store_.codec->CheckRawRange(context, start, end));
-  if (!store_.codec->HasHistory(start)) {
-    return errors::kNoHistory.Status(
-        "raw keys have feeds only in keyspaces that were created with --history");
-  }
+  RETURN_IF_ERROR(CheckHistory(*store_.codec, read.view->region, start, request.after()));
   read.ranges = {read.view->region.Clip(store_.codec->EncodeRange(start, end))};
   if (read.ranges.front().IsEmpty()) read.ranges.clear();
   return absl::OkStatus();

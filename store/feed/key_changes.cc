@@ -5,6 +5,7 @@
 #include "common/base/status_macros.h"
 #include "store/feed/change_job.h"
 #include "store/format/raw_history.h"
+#include "store/range/raw_contents.h"
 #include "store/txn/scan.h"
 
 namespace flotilla::store {
@@ -142,10 +143,13 @@ class RawChangeJob final : public ChangeJob {
 
  private:
   void Seek(const KeyRange& range, bool /*is_one_key*/) override {
+    if (request().contents()) {
+      contents_.emplace(snapshot(), range, request().version(), now_ms());
+      return;
+    }
     const KeyRange records{RawChangeKey(range.start, AfterFor(range.start)), range.end};
     changes_ = snapshot().Records(engine::ColumnFamily::kWrite, records);
     change_.reset();
-    if (request().contents()) rows_ = snapshot().RawRows(range, now_ms());
   }
 
   absl::Status Read(engine::Budget& budget) override {
@@ -173,9 +177,11 @@ class RawChangeJob final : public ChangeJob {
       }
       if (change.timestamp > request().version()) {
         KeepPending(key_);
-      } else if (change.timestamp > AfterFor(key_)) {
+      } else if (change.timestamp > AfterFor(key_) && !change.is_of_range) {
         ASSIGN_OR_RETURN(Event* const event, BeginEvent(key_, change.timestamp));
-        if (change.before && request().old_values()) {
+        // Timestamps may be ahead of the time by which keys expire.
+        const int64_t then_ms = std::min<int64_t>(now_ms(), txn::MillisOf(change.timestamp));
+        if (change.before && !change.before->ExpiredAt(then_ms) && request().old_values()) {
           event->set_old_value(std::string(change.before->value));
         }
         End(*event, change.after ? Event::PUT : Event::DELETE,
@@ -185,34 +191,17 @@ class RawChangeJob final : public ChangeJob {
     return absl::OkStatus();
   }
 
-  // A key had the value before its first later change, and without one it has it still.
   absl::Status ReadContents(engine::Budget& budget) {
-    while (!is_full() && rows_.has_value()) {
-      RETURN_IF_ERROR(PeekChange(budget));
-      if (change_ && (change_->timestamp <= request().version() || change_->engine_key == key_)) {
-        change_.reset();
-        continue;
+    while (!is_full() && contents_.has_value()) {
+      ASSIGN_OR_RETURN(const RawContents::Key* const key, contents_->Next(budget));
+      if (key == nullptr) break;
+      const RawCursor::Row& row = key->row;
+      if (key->has_changed) KeepPending(row.engine_key);
+      if (key->exists && AfterFor(row.engine_key) != UINT64_MAX) {
+        ASSIGN_OR_RETURN(Event* const event, BeginEvent(row.engine_key, 0));
+        End(*event, Event::CURRENT, {row.value, row.expire_at_ms});
       }
-      if (row_ == nullptr) {
-        ASSIGN_OR_RETURN(row_, rows_->Next(budget));
-      }
-      std::optional<StoredValue> value;
-      if (change_ && (row_ == nullptr || change_->engine_key <= row_->engine_key)) {
-        key_ = change_->engine_key;
-        value = change_->before;
-        KeepPending(key_);
-      } else if (row_ != nullptr) {
-        key_ = row_->engine_key;
-        value = StoredValue{row_->value, row_->expire_at_ms};
-      } else {
-        break;
-      }
-      if (row_ != nullptr && row_->engine_key == key_) row_ = nullptr;
-      if (value && !value->ExpiredAt(now_ms()) && AfterFor(key_) != UINT64_MAX) {
-        ASSIGN_OR_RETURN(Event* const event, BeginEvent(key_, 0));
-        End(*event, Event::CURRENT, *value);
-      }
-      RETURN_IF_ERROR(EndKey(key_));
+      RETURN_IF_ERROR(EndKey(row.engine_key));
     }
     return absl::OkStatus();
   }
@@ -226,8 +215,7 @@ class RawChangeJob final : public ChangeJob {
 
   std::optional<engine::Cursor> changes_;
   std::optional<RawChange> change_;
-  std::optional<RawCursor> rows_;
-  const RawCursor::Row* row_ = nullptr;
+  std::optional<RawContents> contents_;
   // The engine key that was handled last.
   std::string key_;
 };

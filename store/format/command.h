@@ -34,6 +34,9 @@ enum class CommandKind : uint8_t {
   kIngest = 11,
   kPurge = 12,
   kRecordLoss = 13,
+  // These two wait for cluster version 0.6.0.
+  kSwitchHistory = 14,
+  kRecordedWrite = 15,
 };
 
 struct CommandHeader {

@@ -275,7 +275,7 @@ KeyRange KeyCodec::HistoryPartOf(const KeyRange& engine_range) const {
   return Intersection(engine_range, {version_ == ApiVersion::kV2 ? "r\x80" : "s", "s"});
 }
 
-bool KeyCodec::MayHaveHistory(const KeyRange& engine_range) const {
+bool KeyCodec::MayHaveHistoryBit(const KeyRange& engine_range) const {
   return version_ == ApiVersion::kV2 && engine_range.Overlaps({"r\x80", "s"});
 }
 

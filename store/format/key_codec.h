@@ -111,11 +111,11 @@ class KeyCodec {
   std::optional<uint32_t> KeyspaceOfTxnKey(std::string_view key) const;
   // The same for raw keys too. A region's boundary begins as its key does.
   std::optional<uint32_t> KeyspaceOfKey(std::string_view key) const;
-  // The part of an engine range that holds raw keys of keyspaces with history; it may be empty.
+  // The part of an engine range that holds raw keys with the history bit; it may be empty.
   KeyRange HistoryPartOf(const KeyRange& engine_range) const;
-  bool MayHaveHistory(const KeyRange& engine_range) const;
-  bool HasHistory(std::string_view key) const {
-    return version_ == ApiVersion::kV2 && IsRawKeyWithHistory(key);
+  bool MayHaveHistoryBit(const KeyRange& engine_range) const;
+  bool HasHistoryBit(std::string_view key) const {
+    return version_ == ApiVersion::kV2 && IsRawKeyWithHistoryBit(key);
   }
   // False: all its keys are raw.
   bool MayHoldTxnKeys(const KeyRange& engine_range) const;

@@ -26,7 +26,8 @@ absl::StatusOr<RawChange> ParseRawChange(std::string_view key, std::string_view 
   change.engine_key = key.substr(0, key.size() - sizeof(uint64_t));
   key.remove_prefix(change.engine_key.size());
   if (!GetBigEndian64(key, change.timestamp)) return absl::DataLossError("a malformed timestamp");
-  if (!after.empty()) {
+  change.is_of_range = after == kDeletedWithRange;
+  if (!after.empty() && !change.is_of_range) {
     ASSIGN_OR_RETURN(change.after, ParseStoredValue(after));
   }
   if (!value.empty()) {

@@ -1,4 +1,4 @@
-// The changes of raw keys in keyspaces with history. Each is a record in the column family kWrite,
+// The changes of raw keys with history. Each is a record in the column family kWrite,
 // which raw keys do not use otherwise: the engine key and the big-endian timestamp lead to the
 // stored values after and before the change. So every record stands alone, and garbage collection
 // deletes any that is old enough.
@@ -23,7 +23,13 @@ struct RawChange {
   // None: the key does not exist.
   std::optional<StoredValue> after = {};
   std::optional<StoredValue> before = {};
+  // The key was deleted with its range, for which feeds have one event.
+  bool is_of_range = false;
 };
+
+// In place of the value after a change, it marks a deletion with the key's range. No stored value
+// has these flags.
+inline constexpr std::string_view kDeletedWithRange = "\xff";
 
 std::string RawChangeKey(std::string_view engine_key, uint64_t timestamp);
 // Both are in the stored form, or empty if the key does not exist.

@@ -3,7 +3,7 @@
 // read cut the tail off in place.
 //
 // The expiry is absolute and is fixed by the leader that proposes the write, so that all replicas
-// store the same bytes. Readers compare it with their own wall clock; an expired value is as good
+// store the same bytes. Readers compare it with the cluster's time; an expired value is as good
 // as absent everywhere.
 #ifndef FLOTILLA_STORE_FORMAT_VALUE_FORMAT_H_
 #define FLOTILLA_STORE_FORMAT_VALUE_FORMAT_H_

@@ -17,13 +17,20 @@ constexpr uint64_t kCheapRegionBytes = 1 << 20;
 constexpr uint64_t kSampledRecords = 32;
 constexpr uint64_t kSampledBytes = 1 << 20;
 
-// The transactional keys of a range, and its raw keys with history.
-std::deque<KeyRange> PartsWithVersions(const KeyCodec& codec, const KeyRange& range) {
+bool MayHaveRawChanges(const KeyCodec& codec, const Region& region) {
+  return region.history().was_switched || codec.MayHaveHistoryBit(region.range());
+}
+
+// The transactional keys of a region, and the raw keys that have or had history.
+std::deque<KeyRange> PartsWithVersions(const KeyCodec& codec, const Region& region) {
+  const KeyRange& range = region.range();
   const KeyRange raw = codec.RawPartOf(range);
   if (raw.IsEmpty()) return {range};
   std::deque<KeyRange> parts;
   if (range.start < raw.start) parts.push_back({range.start, raw.start});
-  if (codec.MayHaveHistory(range)) parts.push_back(codec.HistoryPartOf(range));
+  if (MayHaveRawChanges(codec, region)) {
+    parts.push_back(region.history().was_switched ? raw : codec.HistoryPartOf(range));
+  }
   if (raw.end != range.end) parts.push_back({raw.end, range.end});
   return parts;
 }
@@ -40,7 +47,7 @@ absl::StatusOr<txn::Garbage> FindAnyGarbage(const engine::KvEngine& engine, cons
                                             const std::vector<std::string>* latched,
                                             uint64_t max_bytes) {
   constexpr uint64_t kRecords = GarbageCollector::kPieceRecords;
-  if (!codec.HasHistory(range.start)) {
+  if (codec.RawPartOf(range).IsEmpty()) {
     return txn::FindGarbage(engine, range, point, kRecords, latched, max_bytes);
   }
   txn::Garbage garbage;
@@ -120,7 +127,7 @@ bool GarbageCollector::BeginJob(env::Instant now) {
   RegionViewPtr view = std::move(due_.back());
   due_.pop_back();
   std::deque<KeyRange> ranges;
-  for (const KeyRange& range : PartsWithVersions(*parts_.codec, view->region.range())) {
+  for (const KeyRange& range : PartsWithVersions(*parts_.codec, view->region)) {
     for (KeyRange& part : SplitAtHolds(point_, range)) ranges.push_back(std::move(part));
   }
   sweep_.emplace(Sweep{.view = std::move(view), .ranges = std::move(ranges)});
@@ -145,7 +152,8 @@ void GarbageCollector::BeginPass(env::Instant now) {
   for (RegionViewPtr& view : parts_.index->All()) {
     const KeyRange& range = view->region.range();
     if (!view->IsLedHere()) continue;
-    if (!parts_.codec->MayHoldTxnKeys(range) && !parts_.codec->MayHaveHistory(range)) continue;
+    if (!parts_.codec->MayHoldTxnKeys(range) && !MayHaveRawChanges(*parts_.codec, view->region))
+      continue;
     Known known{.peer = view->peer, .generation = view->peer->generation.load()};
     const auto before = known_.find(view->region.id());
     if (before != known_.end() && before->second.generation == known.generation &&
@@ -184,7 +192,7 @@ absl::Status GarbageCollector::Step(engine::Budget& budget) {
   RETURN_IF_ERROR(ReadPermit::ForReplica(sweep_->view).status());
   if (sweep_->ranges.empty()) {
     if (std::exchange(sweep_->is_counting, true)) return absl::OkStatus();
-    sweep_->ranges = PartsWithVersions(*parts_.codec, view.region.range());
+    sweep_->ranges = PartsWithVersions(*parts_.codec, view.region);
     return engine::Paused();
   }
   budget.Spend(kPieceRecords, 0);

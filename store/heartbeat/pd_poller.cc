@@ -15,8 +15,9 @@ bool PdPoller::RunOnce() {
   {
     MutexLock lock(mailbox_->mutex);
     handle = std::exchange(mailbox_->handle, nullptr);
+    if (std::exchange(mailbox_->is_urged, false)) PollWithin(env::Duration::zero());
   }
-  if (handle == nullptr) return false;
+  if (handle == nullptr) return !is_waiting_ && clock_->Now() >= next_;
   is_waiting_ = false;
   handle();
   return clock_->Now() >= next_;
@@ -24,6 +25,12 @@ bool PdPoller::RunOnce() {
 
 void PdPoller::PollWithin(env::Duration delay) {
   next_ = std::min(next_, std::max(clock_->Now() + delay, polled_at_ + kMinInterval));
+}
+
+void PdPoller::PollSoon() {
+  MutexLock lock(mailbox_->mutex);
+  mailbox_->is_urged = true;
+  if (mailbox_->waker != nullptr) mailbox_->waker->Wake();
 }
 
 void PdPoller::SetWaker(env::Waker* waker) {

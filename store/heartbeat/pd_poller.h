@@ -49,6 +49,8 @@ class PdPoller : public env::Stage {
   }
   // Shortens the current interval.
   void PollWithin(env::Duration delay);
+  // The same from any thread, without a delay. The call begins after this one returns.
+  void PollSoon();
   env::Instant polled_at() const { return polled_at_; }
 
  private:
@@ -56,6 +58,7 @@ class PdPoller : public env::Stage {
     Mutex mutex;
     env::Waker* waker ABSL_GUARDED_BY(mutex) = nullptr;
     absl::AnyInvocable<void()> handle ABSL_GUARDED_BY(mutex);
+    bool is_urged ABSL_GUARDED_BY(mutex) = false;
   };
 
   void SetWaker(env::Waker* waker);

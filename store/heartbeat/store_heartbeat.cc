@@ -77,6 +77,9 @@ void StoreHeartbeat::Ping() {
   {
     MutexLock lock(pings_->mutex);
     if (std::exchange(pings_->is_open, true)) return;
+    if (pings_->agreed_ms != 0 && options_.agreed_time != nullptr) {
+      options_.agreed_time->Set(pings_->agreed_ms, pings_->answered_at);
+    }
     if (options_.host != nullptr) {
       if (pings_->was_answered) options_.host->OnPdAnswered();
       AddHealth(options_.host->Health(), pings_->missed_stores, request);
@@ -88,11 +91,16 @@ void StoreHeartbeat::Ping() {
   // Errors are not logged: the heartbeat reports the same causes, and less often.
   pd_->CallMethod<PingRequest, PingResponse>(
       "flotilla.liveness.v1.Liveness/Ping", std::move(request),
-      [pings = pings_](const absl::StatusOr<PingResponse>& response) {
+      [pings = pings_, clock = clock_,
+       sent = clock_->Now()](const absl::StatusOr<PingResponse>& response) {
         MutexLock lock(pings->mutex);
         pings->is_open = false;
         pings->was_answered = response.ok();
         if (!response.ok()) return;
+        pings->answered_at = clock->Now();
+        // The time in a late answer is as much behind.
+        const bool is_prompt = pings->answered_at - sent <= kPingInterval;
+        pings->agreed_ms = is_prompt ? response->agreed_ms() : 0;
         pings->missed_stores = {response->missed_stores().begin(), response->missed_stores().end()};
       });
 }

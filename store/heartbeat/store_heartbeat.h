@@ -13,6 +13,7 @@
 
 #include "absl/functional/any_invocable.h"
 #include "common/base/mutex.h"
+#include "common/env/adjusted_clock.h"
 #include "common/env/clock.h"
 #include "common/env/fail_stop.h"
 #include "common/env/stage.h"
@@ -41,6 +42,8 @@ struct StoreHeartbeatOptions {
   OnStoreRemoved on_removed = nullptr;
   // Pings carry its health, and it learns of their answers. May be null.
   multiraft::Host* host = nullptr;
+  // It is set to the time in the answers to pings. May be null.
+  env::AdjustedClock* agreed_time = nullptr;
 };
 
 // The stage that sends this store's heartbeats and pings (proto/flotilla/liveness.proto) to PD.
@@ -68,6 +71,9 @@ class StoreHeartbeat final : public env::Stage {
     bool is_open ABSL_GUARDED_BY(mutex) = false;
     bool was_answered ABSL_GUARDED_BY(mutex) = false;
     std::set<uint64_t> missed_stores ABSL_GUARDED_BY(mutex);
+    // PD's time in the last answer, or 0, and when that answer arrived.
+    int64_t agreed_ms ABSL_GUARDED_BY(mutex) = 0;
+    env::Instant answered_at ABSL_GUARDED_BY(mutex);
   };
 
   void Send();

@@ -10,10 +10,14 @@
 
 #include "common/base/check.h"
 #include "common/base/status_macros.h"
+#include "common/base/units.h"
+#include "common/engine/cursor.h"
 #include "common/errors/errors.h"
 #include "store/format/raw_history.h"
 #include "store/operation/erase.h"
 #include "store/operation/group_swap.h"
+#include "store/operation/recorded_write.h"
+#include "store/operation/switch_history.h"
 #include "store/operation/write.h"
 
 namespace flotilla::store {
@@ -65,17 +69,24 @@ struct HistoryWriter::Write {
 bool HistoryWriter::Takes(const kvrpcpb::Context& context, const RegionView& view,
                           multiraft::Proposal& proposal, Call& call) {
   const KeyCodec& codec = *store_.codec;
-  if (!codec.MayHaveHistory(view.region.range())) [[likely]]
+  if (!view.region.history().Records(codec.MayHaveHistoryBit(view.region.range()))) [[likely]]
     return false;
   auto write = std::make_shared<Write>(std::move(proposal));
   write->Parse();
   // Until PD has cut it, a region has the keys of several keyspaces.
-  if (std::ranges::none_of(write->keys, [&](auto key) { return codec.HasHistory(key); })) {
+  if (std::ranges::none_of(write->keys,
+                           [&](auto key) { return HasHistory(codec, view.region, key); })) {
     proposal = std::move(write->proposal);
     return false;
   }
-  write->view = std::make_shared<RegionView>(view);
-  Run(context, call, write);
+  // This shares the view, which costs less than a copy.
+  absl::StatusOr<RegionViewPtr> shared = store_.reader->Admit(context, Access::kAny);
+  if (shared.ok()) {
+    write->view = *std::move(shared);
+    Run(context, call, write);
+  } else {
+    std::move(write->proposal.callback)(shared.status());
+  }
   return true;
 }
 
@@ -88,8 +99,8 @@ void HistoryWriter::Run(const kvrpcpb::Context& context, Call& call,
   command.demand = call.charge.demand;
   // The deletion of a key copies its value into the history.
   command.demand.uses_reserve = !write->erased;
-  // Keys with history never become tables.
-  command.demand.is_bulk = false;
+  // The search of a range belongs on the pool of reads. Keys with history never become tables.
+  command.demand.is_bulk = write->erased.has_value();
   command.takes_timestamp = true;
   command.erased = write->erased;
   if (!write->erased) command.keys.assign(write->keys.begin(), write->keys.end());
@@ -106,13 +117,8 @@ void HistoryWriter::Run(const kvrpcpb::Context& context, Call& call,
 
 absl::Status HistoryWriter::Decide(Write& write, txn::Timestamp timestamp,
                                    TxnDecision& decision) const {
-  using engine::ColumnFamily;
   const engine::KvEngine& engine = *store_.engine;
-  const uint64_t version = write.view->region.version();
-  if (write.erased) {
-    decision.command = EncodeErase(version, {{Erasure::Kind::kValues, timestamp, *write.erased}});
-    return absl::OkStatus();
-  }
+  if (write.erased) return DecideErasure(write, timestamp, decision);
   std::string before;
   if (write.swap) {
     ASSIGN_OR_RETURN(const CompareAndSwapOutcome outcome, Compare(engine, *write.swap, before));
@@ -126,26 +132,59 @@ absl::Status HistoryWriter::Decide(Write& write, txn::Timestamp timestamp,
       return refusal->status;
     }
   }
-  WriteCommand command(version, 3 * write.proposal.command.size());
-  const int64_t now_ms = store_.clock->WallMillis();
-  for (const auto& [key, after] : write.values) {
-    before.clear();
-    ASSIGN_OR_RETURN(const bool found, engine.GetTo(ColumnFamily::kDefault, key, before));
-    if (!found && after.empty()) continue;
-    if (found) {
-      ASSIGN_OR_RETURN(const StoredValue old, ParseStoredValue(before));
-      if (old.ExpiredAt(now_ms)) before.clear();
-    }
+  return DecideValues(write, timestamp, decision);
+}
+
+// A small range keeps its values, so that frequent deletions do not keep a backup from finding a
+// state that existed. A large one must stay cheap, and so must any deletion on a full disk.
+absl::Status HistoryWriter::DecideErasure(const Write& write, txn::Timestamp timestamp,
+                                          TxnDecision& decision) const {
+  const KeyRange& range = write.erased.value();
+  const Region& region = write.view->region;
+  decision.command = EncodeErase(region.version(), {{Erasure::Kind::kValues, timestamp, range}});
+  if (!MayRecordAtApply() || !parts_.room->AllHaveRoom()) return absl::OkStatus();
+  engine::Cursor rows(*store_.engine, engine::ColumnFamily::kDefault, {nullptr, range, false});
+  engine::Budget small(/*max_records=*/10'000, /*max_bytes=*/4 * kMiB);
+  const absl::Status status =
+      engine::ForEach(rows, small, [](const engine::Cursor::Record&) { return absl::OkStatus(); });
+  if (engine::IsPaused(status)) return absl::OkStatus();
+  decision.command = EncodeRecordedWrite(write.proposal.command, timestamp);
+  decision.copies_values = true;
+  return status;
+}
+
+absl::Status HistoryWriter::DecideValues(const Write& write, txn::Timestamp timestamp,
+                                         TxnDecision& decision) const {
+  using engine::ColumnFamily;
+  const Region& region = write.view->region;
+  const auto add = [](WriteCommand& command, std::string_view key, std::string_view after) {
     after.empty() ? command.Delete(ColumnFamily::kDefault, key)
                   : command.Put(ColumnFamily::kDefault, key, after);
-    if (!store_.codec->HasHistory(key)) continue;
+  };
+  WriteCommand command(region.version(), 3 * write.proposal.command.size());
+  std::string before;
+  for (const auto& [key, after] : write.values) {
+    if (command.ByteSize() > parts_.max_entry_bytes) break;
+    before.clear();
+    ASSIGN_OR_RETURN(const bool found, store_.engine->GetTo(ColumnFamily::kDefault, key, before));
+    if (!found && after.empty()) continue;
+    add(command, key, after);
+    if (!HasHistory(*store_.codec, region, key)) continue;
     command.Put(ColumnFamily::kWrite, RawChangeKey(key, timestamp), EncodeRawChange(after, before));
-    if (command.ByteSize() <= parts_.max_entry_bytes) continue;
+  }
+  if (command.ByteSize() <= parts_.max_entry_bytes) {
+    decision.command = std::move(command).Take();
+    return absl::OkStatus();
+  }
+  if (!MayRecordAtApply()) {
     return errors::kHistoryTooLarge.Status(
         "with their history, the new and the old values of this write exceed ",
         parts_.max_entry_bytes, " bytes (raft.max-entry); write fewer keys at once");
   }
-  decision.command = std::move(command).Take();
+  WriteCommand plain(region.version(), write.proposal.command.size());
+  for (const auto& [key, after] : write.values) add(plain, key, after);
+  decision.command = EncodeRecordedWrite(std::move(plain).Take(), timestamp);
+  decision.copies_values = true;
   return absl::OkStatus();
 }
 

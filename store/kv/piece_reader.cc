@@ -7,6 +7,8 @@
 #include "common/base/status_macros.h"
 #include "common/env/process.h"
 #include "common/errors/errors.h"
+#include "store/operation/switch_history.h"
+#include "store/range/raw_contents.h"
 #include "store/txn/collected.h"
 #include "store/txn/scan.h"
 
@@ -53,13 +55,28 @@ class PieceReader::Job final : public RangeJob {
     return false;
   }
 
-  absl::Status CollectRaw(engine::Budget& budget) {
-    for (; !raw_ranges_.empty(); raw_ranges_.pop_back(), raw_rows_.reset()) {
-      if (!raw_rows_.has_value()) {
-        raw_rows_ = snapshot_.RawRows(raw_ranges_.back(), store_.clock->WallMillis());
+  // Of the last of `raw_ranges_`. Null at its end.
+  absl::StatusOr<const RawCursor::Row*> NextRaw(engine::Budget& budget) {
+    if (!raw_rows_.has_value() && !past_rows_.has_value()) {
+      const int64_t now_ms = store_.clock->WallMillis();
+      if (call_.version == 0) {
+        raw_rows_ = snapshot_.RawRows(raw_ranges_.back(), now_ms);
+      } else {
+        past_rows_.emplace(snapshot_, raw_ranges_.back(), call_.version, now_ms);
       }
+    }
+    while (past_rows_.has_value()) {
+      ASSIGN_OR_RETURN(const RawContents::Key* const key, past_rows_->Next(budget));
+      if (key == nullptr) return nullptr;
+      if (key->exists) return &key->row;
+    }
+    return raw_rows_.value().Next(budget);
+  }
+
+  absl::Status CollectRaw(engine::Budget& budget) {
+    for (; !raw_ranges_.empty(); raw_ranges_.pop_back(), raw_rows_.reset(), past_rows_.reset()) {
       while (true) {
-        ASSIGN_OR_RETURN(const RawCursor::Row* const row, raw_rows_->Next(budget));
+        ASSIGN_OR_RETURN(const RawCursor::Row* const row, NextRaw(budget));
         if (row == nullptr) break;
         RETURN_IF_ERROR(store_.codec->Decode(row->engine_key, key_));
         if (!Add(key_, *row)) return absl::OkStatus();
@@ -92,6 +109,7 @@ class PieceReader::Job final : public RangeJob {
   // The last one is being read.
   std::vector<KeyRange> raw_ranges_;
   std::optional<RawCursor> raw_rows_;
+  std::optional<RawContents> past_rows_;
   std::string key_;
 };
 
@@ -123,7 +141,10 @@ absl::Status PieceReader::Prepare(const Call& call, const Ranges& ranges, TxnRea
   read.executor = store_.executor;
   if (call.is_raw) {
     ASSIGN_OR_RETURN(read.ranges, RawRangesOf(call, ranges));
-    return absl::OkStatus();
+    if (call.on_deleted_range == nullptr) {
+      return errors::kUnsupported.Status("only backups read raw keys as of a timestamp");
+    }
+    return CheckHistory(*store_.codec, read.view->region, ranges[0].start_key(), call.version);
   }
   return txn_->SetScanRanges(*call.context, ranges[0].start_key(), ranges[0].end_key(), read);
 }
@@ -133,7 +154,8 @@ absl::StatusOr<std::unique_ptr<RangeJob>> PieceReader::Open(
   for (size_t i = 0; i < ranges.size() && call.begun_at != 0; ++i) {
     ASSIGN_OR_RETURN(const Erasures erasures, snapshot.ErasuresAfter(ranges[i], call.begun_at));
     for (const Erasure& erasure : erasures) {
-      if (erasure.kind == Erasure::Kind::kValues) continue;
+      if (erasure.kind == Erasure::Kind::kValues && call.version != 0) call.on_deleted_range();
+      if (erasure.keeps_history()) continue;
       if (erasure.kind != Erasure::Kind::kDestroyed || !backup::IsOfTidbTables(erasure.range)) {
         return txn::CheckNotErased(call.begun_at, erasure.timestamp);
       }

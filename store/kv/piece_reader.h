@@ -59,6 +59,8 @@ class PieceReader {
     std::function<void()> on_dropped_table = nullptr;
     // If it is set, the piece fails after a later erasure, except for a client's raw DeleteRange.
     uint64_t begun_at = 0;
+    // It reports a raw DeleteRange after `version` that has left no values.
+    std::function<void()> on_deleted_range = nullptr;
   };
 
   absl::StatusOr<std::vector<KeyRange>> RawRangesOf(const Call& call, const Ranges& ranges) const;
@@ -82,9 +84,10 @@ void PieceReader::Read(const Request& request, Response* response, Responder don
             std::move(make_sink),
             request.version() == 0 ||
                 (!request.ranges().empty() && request.context().api_version() == kvrpcpb::V2 &&
-                 store_.codec->HasHistory(request.ranges(0).start_key()))};
+                 request.ranges(0).start_key().starts_with('r'))};
   if constexpr (requires { response->lacks_dropped_table(); }) {
     call.on_dropped_table = [response] { response->set_lacks_dropped_table(true); };
+    call.on_deleted_range = [response] { response->set_lacks_deleted_range(true); };
     call.begun_at = call.is_raw ? request.begun_at() : call.version;
   }
   if (call.version != 0) {

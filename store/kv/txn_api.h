@@ -38,6 +38,8 @@ class TxnApi {
     std::function<txn::Timestamp(const KeyRange&)> safe_ts_in;
     // As ErasureCheck::Check.
     std::function<void(std::vector<KeyRange>, rpc::Done)> check_erasure;
+    // As ReadGuard::RecentJumpMillis.
+    std::function<int64_t(txn::Timestamp)> recent_jump_ms = [](txn::Timestamp) { return 0; };
   };
   TxnApi(const KvDependencies& store, const KvLimits& limits, Parts parts);
 

@@ -292,7 +292,8 @@ void TxnApi::KvCheckTxnStatus(const kvrpcpb::CheckTxnStatusRequest& request,
   command->start_ts = request.lock_ts();
   command->reads_at = Latest({request.lock_ts(), request.caller_start_ts(), request.current_ts()});
   Run(*std::move(command), response, [this, &request, response](auto, txn::Writes* writes) {
-    RETURN_IF_ERROR(txn::CheckTxnStatus(*store_.engine, request, response, writes));
+    RETURN_IF_ERROR(txn::CheckTxnStatus(*store_.engine, request, response, writes,
+                                        parts_.recent_jump_ms(request.lock_ts())));
     metrics_.resolved.Increment(static_cast<double>(writes->unlocked.size()));
     const txn::Timestamp lost =
         CollectedFor(*parts_.safe_points, OneKey(request.primary_key()), request.lock_ts());

@@ -26,7 +26,7 @@ void Erase(engine::WriteBatch& batch, const engine::KvEngine& engine, const Eras
     CHECK_OK(RaiseGcPoint(batch, engine, safe_points->gc_point()));
   }
   for (const Erasure& erasure : erasures) {
-    if (erasure.kind == Erasure::Kind::kValues) {
+    if (erasure.keeps_history()) {
       batch.DeleteRange(engine::ColumnFamily::kDefault, erasure.range);
     } else {
       if (safe_points != nullptr) safe_points->RaiseErased(erasure.range, erasure.timestamp);
@@ -43,7 +43,7 @@ absl::Status LoadSafePoints(const engine::KvEngine& engine, const KeyRange& rang
   safe_points->RaiseGc(gc_point);
   ASSIGN_OR_RETURN(const Erasures erasures, LoadErasures(engine, range, gc_point.Lowest()));
   for (const Erasure& erasure : erasures) {
-    if (erasure.kind == Erasure::Kind::kValues) continue;
+    if (erasure.keeps_history()) continue;
     safe_points->RaiseErased(erasure.range, erasure.timestamp);
   }
   return absl::OkStatus();

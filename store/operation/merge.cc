@@ -48,6 +48,8 @@ absl::Status CheckPair(const Region& region, const Region& other) {
   if (region.InJointState() || other.InJointState()) return unfit("members are being changed");
   if (!backup::FencesAllowMerge(region.meta(), other.meta())) return unfit("a fence is in the way");
   if (!LiveTogether(region, other)) return unfit("their replicas are on different stores");
+  if (!backup::HistoriesAllowMerge(region.meta(), other.meta()))
+    return unfit("their history differs");
   return absl::OkStatus();
 }
 
@@ -75,6 +77,7 @@ Region Join(const Region& target) {
   meta.set_start_key(range.start);
   meta.set_end_key(range.end);
   meta.mutable_region_epoch()->set_version(std::max(target.version(), source.version()) + 1);
+  backup::JoinHistories(meta, source.meta());
   return Region(std::move(meta));
 }
 

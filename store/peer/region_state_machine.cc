@@ -13,8 +13,10 @@
 #include "store/operation/ingest.h"
 #include "store/operation/merge.h"
 #include "store/operation/purge.h"
+#include "store/operation/recorded_write.h"
 #include "store/operation/remove_expired.h"
 #include "store/operation/split.h"
+#include "store/operation/switch_history.h"
 #include "store/operation/write.h"
 #include "store/region/region_storage.h"
 
@@ -119,6 +121,10 @@ multiraft::CommandResult RegionStateMachine::Execute(multiraft::ApplyContext& co
       CHECK_OK(fence.status());
       return ApplyFence(context, self_.peer_id, *fence, *region_, *published_, safe_points_);
     }
+    case CommandKind::kSwitchHistory:
+      return ApplySwitchHistory(context, self_.peer_id, command, *region_, *published_);
+    case CommandKind::kRecordedWrite:
+      return ApplyRecordedWrite(context, *engine_, command, *published_, safe_points_);
     case CommandKind::kErase:
     case CommandKind::kPurge:
     case CommandKind::kRecordLoss:

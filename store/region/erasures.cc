@@ -62,7 +62,7 @@ absl::StatusOr<Erasures> DecodeErasures(std::string_view bytes) {
     const bool is_whole = GetBigEndian64(bytes, erasure.timestamp) && GetVarint64(bytes, kind) &&
                           GetLengthPrefixed(bytes, start) && GetLengthPrefixed(bytes, end);
     erasure.range = {std::string(start), std::string(end)};
-    if (!is_whole || kind == 0 || kind > static_cast<uint64_t>(Erasure::Kind::kUnknown) ||
+    if (!is_whole || kind == 0 || kind > static_cast<uint64_t>(Erasure::Kind::kRecordedValues) ||
         erasure.range.IsEmpty()) {
       return absl::DataLossError("a malformed record of a range deletion");
     }

@@ -30,12 +30,15 @@ struct Erasure {
     kAllVersions = 3,
     // Anything may have happened to the range up to the timestamp.
     kUnknown = 4,
+    // As kValues, but the history has the values too.
+    kRecordedValues = 5,
   };
   Kind kind = Kind::kAllVersions;
   uint64_t timestamp = 0;
   // Of engine keys.
   KeyRange range;
 
+  bool keeps_history() const { return kind == Kind::kValues || kind == Kind::kRecordedValues; }
   bool operator==(const Erasure&) const = default;
 };
 using Erasures = std::vector<Erasure>;

@@ -13,6 +13,7 @@ Region::Region(metapb::Region meta, MergeState merge)
     : id_(meta.id()),
       epoch_(EpochOf(meta)),
       is_fenced_(backup::IsFenced(meta)),
+      history_(backup::HistoryOf(meta)),
       meta_(std::move(meta)),
       merge_(std::move(merge)),
       range_{meta_.start_key(), meta_.end_key()} {

@@ -9,6 +9,7 @@
 
 #include "absl/container/inlined_vector.h"
 #include "absl/status/status.h"
+#include "common/backup/history_state.h"
 #include "common/base/ids.h"
 #include "common/base/key_range.h"
 #include "common/net/envelope.h"
@@ -65,6 +66,7 @@ class Region {
   const MergeState& merge() const { return merge_; }
   // It is being restored, or is a standby (store/operation/fence.h).
   bool is_fenced() const { return is_fenced_; }
+  const backup::HistoryState& history() const { return history_; }
   bool MergesInto(RegionId target) const {
     return merge_.IsSource() && merge_.other_id() == target;
   }
@@ -115,6 +117,7 @@ class Region {
   RegionId id_;
   net::Epoch epoch_;
   bool is_fenced_;
+  backup::HistoryState history_;
   absl::InlinedVector<std::pair<PeerId, StoreId>, 3> stores_;
   metapb::Region meta_;
   MergeState merge_;

@@ -172,8 +172,8 @@ void RequestRunner::Propose(const kvrpcpb::Context& context, const RegionView& v
                             Finish finish) const {
   proposal.deadline = store_.reader->DeadlineOf(context);
   proposal.adds_data = done.demand().adds_data;
-  if (proposal.own_entry || !store_.tables->Wants(proposal.command, done.demand().is_bulk))
-      [[likely]]
+  if (proposal.own_entry || !store_.tables->Wants(proposal.command, done.demand().is_bulk) ||
+      view.region.history().Records(/*has_bit=*/false)) [[likely]]
     return ProposeAsItIs(context, view, std::move(proposal), response, std::move(done), finish);
   std::string write = std::exchange(proposal.command, {});
   const env::Instant deadline = proposal.deadline;

@@ -78,7 +78,7 @@ absl::StatusOr<std::string> TableMaker::IngestionFor(std::string_view write) con
     ASSIGN_OR_RETURN(const WriteOperation put, TakeWriteOperation(write));
     // Locks are deleted soon, and a write with history has yet to get its records.
     if (put.kind != WriteKind::kPut || put.cf == ColumnFamily::kLock ||
-        parts_.codec->HasHistory(put.key)) {
+        parts_.codec->HasHistoryBit(put.key)) {
       return absl::InvalidArgumentError("it is more than lasting puts");
     }
     if (put.cf == ColumnFamily::kDefault && Expires(put.value) && raw_keys.Contains(put.key)) {

@@ -25,6 +25,9 @@ struct TxnDecision {
   std::vector<std::string> unlocked;
   // The `locked` error in the response, if the command may wait for that lock.
   kvrpcpb::KeyError* blocked = nullptr;
+  // The command is a kRecordedWrite, so it reads while it is applied, and writes more than its
+  // size.
+  bool copies_values = false;
 };
 
 struct TxnCommand {

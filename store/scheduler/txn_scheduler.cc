@@ -242,7 +242,7 @@ void TxnScheduler::Conclude(TaskPtr task, const ReadPermit& permit, const absl::
   if (status.ok() && view.peer->ready_term.load() != task->decided_in.value()) [[unlikely]]
     status = NotLeaderOf(view);
   status.Update(decided);
-  if (status.ok() && decision.command.size() > limits_.max_entry_bytes) {
+  if (status.ok() && !decision.copies_values && decision.command.size() > limits_.max_entry_bytes) {
     status = errors::RaftEntryTooLarge(view.region.id(), decision.command.size(),
                                        limits_.max_entry_bytes);
   }
@@ -283,12 +283,12 @@ void TxnScheduler::Propose(TaskPtr task, bool own_entry) {
   const RegionId region_id = command.view->region.id();
   multiraft::Proposal proposal;
   proposal.command = std::move(decision.command);
-  proposal.own_entry = own_entry;
+  proposal.own_entry = own_entry || decision.copies_values;
   proposal.term = task->decided_in;
   proposal.deadline = task->deadline;
   proposal.epoch_version = command.view->region.version();
   proposal.uses_reserve = command.demand.uses_reserve;
-  proposal.adds_data = command.demand.adds_data;
+  proposal.adds_data = command.demand.adds_data || decision.copies_values;
   proposal.settled = std::move(task->claim);
   proposal.callback =
       [this, task = std::move(task)](const absl::StatusOr<multiraft::Applied>& applied) mutable {

@@ -79,9 +79,11 @@ absl::Status Rollback(const engine::KvEngine& engine, const kvrpcpb::BatchRollba
                       kvrpcpb::BatchRollbackResponse* response, Writes* writes);
 absl::Status Cleanup(const engine::KvEngine& engine, const kvrpcpb::CleanupRequest& request,
                      kvrpcpb::CleanupResponse* response, Writes* writes);
+// A lock lives for `grace_ms` beyond its TTL.
 absl::Status CheckTxnStatus(const engine::KvEngine& engine,
                             const kvrpcpb::CheckTxnStatusRequest& request,
-                            kvrpcpb::CheckTxnStatusResponse* response, Writes* writes);
+                            kvrpcpb::CheckTxnStatusResponse* response, Writes* writes,
+                            uint64_t grace_ms = 0);
 absl::Status CheckSecondaryLocks(const engine::KvEngine& engine,
                                  const kvrpcpb::CheckSecondaryLocksRequest& request,
                                  kvrpcpb::CheckSecondaryLocksResponse* response, Writes* writes);

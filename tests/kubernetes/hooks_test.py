@@ -99,8 +99,6 @@ class HookTest(HookCase):
         self.cluster.cli("keyspace", "create", "events", "--partitioning", "hash")
         self.assert_refused(self.run_hook(store=3, delete=["store-3"], keyspaces=[{"name": "events", "partitioning": "range"}]),
                             "keyspace events exists with partitioning=hash")
-        self.assert_refused(self.run_hook(keyspaces=[{"name": "events", "history": True}]),
-                            "keyspace events exists with history=false")
         done = self.run_hook(keyspaces=[{"name": "events", "partitioning": "hash", "history": False}, {"name": "DEFAULT"},
                                         {"name": "new", "history": True}])
         self.assertEqual(done.returncode, 0, done.stderr)

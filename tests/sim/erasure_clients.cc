@@ -46,7 +46,7 @@ backup::TaskOr<Pairs> ExportAll(const backup::ClusterKeys& keys, uint64_t timest
     co_return absl::OkStatus();
   };
   const std::vector<KeyRange> all(1);
-  CO_RETURN_IF_ERROR(co_await keys.Export(all, timestamp, 2, add));
+  CO_RETURN_IF_ERROR(co_await keys.Export(all, timestamp, /*has_history=*/false, 2, add));
   std::ranges::sort(pairs);
   co_return pairs;
 }

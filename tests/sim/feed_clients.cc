@@ -54,6 +54,8 @@ FeedClients::FeedClients(Cluster* cluster, testing::Tallies* tallies)
     erasures_.emplace(cluster, tallies, LibraryOptionsIn(cluster_));
   if (choice.Fork("tables").Chance(plan.tables_chance))
     tables_.emplace(cluster, tallies, LibraryOptionsIn(cluster_));
+  if (choice.Fork("history").Chance(plan.history_chance))
+    history_.emplace(cluster, tallies, LibraryOptionsIn(cluster_));
   backups_.emplace(cluster, tallies, LibraryOptionsIn(cluster_));
   for (; writers_ < kRawWriters; ++writers_) Write();
 }
@@ -151,6 +153,7 @@ void FeedClients::Finish() {
   is_finishing_ = true;
   backups_->Finish();
   if (erasures_) erasures_->Finish();
+  if (history_) history_->Finish();
   if (mirror_) mirror_->Finish();
   if (tables_) tables_->Finish();
 }
@@ -163,7 +166,8 @@ std::string FeedClients::WhoIsBusy() const {
   }
   for (const std::string& busy :
        {backups_->WhoIsBusy(), erasures_ ? erasures_->WhoIsBusy() : "",
-        mirror_ ? mirror_->WhoIsBusy() : "", tables_ ? tables_->WhoIsBusy() : ""}) {
+        mirror_ ? mirror_->WhoIsBusy() : "", tables_ ? tables_->WhoIsBusy() : "",
+        history_ ? history_->WhoIsBusy() : ""}) {
     if (!busy.empty()) return busy;
   }
   for (const store::RegionViewPtr& view : cluster_.Led()) {

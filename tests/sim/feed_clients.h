@@ -13,6 +13,7 @@
 #include "tests/sim/backup_clients.h"
 #include "tests/sim/cluster.h"
 #include "tests/sim/erasure_clients.h"
+#include "tests/sim/history_clients.h"
 #include "tests/sim/mirror_clients.h"
 #include "tests/sim/node/txn_process.h"
 #include "tests/sim/table_clients.h"
@@ -61,6 +62,7 @@ class FeedClients {
   std::optional<BackupClients> backups_;
   // Some runs have none of these.
   std::optional<ErasureClients> erasures_;
+  std::optional<HistoryClients> history_;
   std::optional<MirrorClients> mirror_;
   std::optional<TableClients> tables_;
   std::vector<Put> puts_;

@@ -157,6 +157,7 @@ void DrawClient(env::Random random, ClientNodeOptions& node) {
 void DrawClocks(env::Random random, Plan& plan) {
   plan.max_drift_ppm = random.Chance(0.5) ? 0 : 45'000;
   plan.max_wall_skew_ms = random.Chance(0.5) ? 500 : 3'600'000;
+  plan.has_wrong_clock = plan.max_wall_skew_ms == 500;
 }
 
 void DrawNetwork(env::Random random, Profile profile, Plan& plan) {
@@ -259,7 +260,7 @@ void ConcentrateOnRecovery(Plan& plan) {
   plan.txn.clients = 1;
   plan.txn.max_pause = milliseconds(1000);
   plan.txn.has_feeds = true;
-  plan.txn.mirror_chance = plan.txn.tables_chance = 1;
+  plan.txn.mirror_chance = plan.txn.tables_chance = plan.txn.history_chance = 1;
   plan.txn.erasures_chance = 0.2;
 }
 

@@ -58,6 +58,7 @@ struct TxnPlan {
   double mirror_chance = 0.5;
   double erasures_chance = 0.7;
   double tables_chance = 0.3;
+  double history_chance = 0.5;
   // Clients let stores delay commits, as if they were busy.
   bool defers_commits = false;
   // They are the user "app", whose grant comes and goes (fault/team_faults.cc).
@@ -76,6 +77,8 @@ struct Plan {
   ClientNodeOptions client;
   int64_t max_drift_ppm = 0;
   int64_t max_wall_skew_ms = 0;
+  // One server's wall clock also jumps far beyond that.
+  bool has_wrong_clock = false;
   FabricFaults fabric;
   testing::NetworkFaults network;
   // By the names of fault/faults.h.

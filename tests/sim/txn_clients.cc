@@ -111,7 +111,8 @@ void TxnClients::Look() {
 void TxnClients::Finish() {
   is_finishing_ = true;
   workload_.Finish();
-  // Locks expire in PD's time, which stands still while its clock is behind an earlier leader's.
+  // Locks expire in PD's time, which is slow while the clocks are behind an earlier leader's.
+  for (auto& store : cluster_.stores()) store->SetWallSkew(cluster_.plan().max_wall_skew_ms);
   for (auto& member : cluster_.pd()) member->SetWallSkew(cluster_.plan().max_wall_skew_ms);
 }
 

@@ -12,6 +12,7 @@
 
 #include "absl/strings/ascii.h"
 #include "client/cli/admin/region_text.h"
+#include "client/cli/backup/archive_command.h"
 #include "client/cli/command.h"
 #include "client/sdk/partitioning.h"
 #include "client/toolkit/byte_text.h"
@@ -45,7 +46,7 @@ std::string PartitioningText(const keyspacepb::KeyspaceMeta& keyspace) {
   if (!codec.ok()) return "not known here";
   std::string text =
       codec->is_hashed() ? "hash, " + toolkit::Counted(codec->arcs(), "arc") : kRange;
-  if (HasHistory(keyspace.id())) text += ", with history";
+  if (keyspace.config().contains(kHistoryEntry)) text += ", with history";
   if (codec->group_separator().empty()) return text;
   return fmt::format("{}, groups up to \"{}\"", text, toolkit::ToText(codec->group_separator()));
 }
@@ -68,6 +69,18 @@ Json KeyspaceToJson(const keyspacepb::KeyspaceMeta& keyspace) {
   json["config"] =
       std::map<std::string, std::string>(keyspace.config().begin(), keyspace.config().end());
   return json;
+}
+
+// History has begun when it returns, but ends a few seconds later.
+absl::StatusOr<keyspacepb::KeyspaceMeta> SwitchHistory(CommandContext& context,
+                                                       const std::string& name, bool is_on) {
+  backup::ThreadRuntime runtime = RuntimeOf(context, /*threads=*/0);
+  ASSIGN_OR_RETURN(backup::Cluster cluster, Connect(context, runtime));
+  ASSIGN_OR_RETURN(keyspacepb::KeyspaceMeta keyspace,
+                   runtime.Run(cluster.SwitchHistory(name, is_on)));
+  const backup::Scope scope{name};
+  if (is_on) RETURN_IF_ERROR(runtime.Run(cluster.AwaitHistory(scope)).status());
+  return keyspace;
 }
 
 class KeyspaceListCommand final : public ResultCommand {
@@ -104,10 +117,8 @@ class KeyspaceCreateCommand final : public ResultCommand {
         "--group-separator", separator_,
         "Keys that are equal up to their first separator form a group, which stays in one "
         "region and can be changed atomically; cannot be changed later");
-    app.add_flag(
-        "--history", has_history_,
-        "Keep the changes of raw keys for feeds, logs and mirrors; writes cost more, and need "
-        "PD; cannot be changed later");
+    app.add_flag("--history", has_history_,
+                 "Keep the changes of raw keys for feeds; writes cost more, and need PD");
     AddExamples(app,
                 {"keyspace create orders", "keyspace create events --partitioning hash --arcs 256",
                  "keyspace create carts --group-separator :"});
@@ -126,6 +137,9 @@ class KeyspaceCreateCommand final : public ResultCommand {
     ASSIGN_OR_RETURN(const auto config,
                      client::ConfigOf({arcs, replicas_.value_or(0), separator, has_history_}));
     ASSIGN_OR_RETURN(const keyspacepb::KeyspaceMeta keyspace, admin->CreateKeyspace(name_, config));
+    if (has_history_ && !HasHistoryBit(keyspace.id())) {
+      RETURN_IF_ERROR(SwitchHistory(context, name_, /*is_on=*/true).status());
+    }
     return Result{KeyspaceToJson(keyspace),
                   fmt::format("created keyspace {} with id {}, partitioned by {}\n",
                               keyspace.name(), keyspace.id(), PartitioningText(keyspace))};
@@ -137,6 +151,30 @@ class KeyspaceCreateCommand final : public ResultCommand {
   std::optional<uint32_t> replicas_;
   std::optional<std::string> separator_;
   bool has_history_ = false;
+};
+
+class KeyspaceHistoryCommand final : public ResultCommand {
+  void Declare(CLI::App& app) override {
+    app.add_option("name", name_, "Its name")->required();
+    app.add_option("state", state_,
+                   "With history, raw keys have feeds; their writes cost more, and need PD")
+        ->required()
+        ->check(CLI::IsMember({"on", "off"}));
+    AddExamples(app, {"keyspace history DEFAULT on", "keyspace history events off"});
+  }
+
+  absl::StatusOr<Result> Execute(CommandContext& context) override {
+    const bool is_on = state_ == "on";
+    ASSIGN_OR_RETURN(const keyspacepb::KeyspaceMeta keyspace, SwitchHistory(context, name_, is_on));
+    return Result{KeyspaceToJson(keyspace),
+                  is_on ? fmt::format("keyspace {} has history now\n", name_)
+                        : fmt::format("the history of keyspace {} ends within seconds, or when no "
+                                      "backup, log or mirror needs it any more\n",
+                                      name_)};
+  }
+
+  std::string name_;
+  std::string state_;
 };
 
 class KeyspaceDeleteCommand final : public ResultCommand {
@@ -271,6 +309,7 @@ void DeclareKeyspaceCommands(CommandTree& tree) {
   tree.Add<KeyspaceListCommand>(keyspace, "list", "List the keyspaces");
   tree.Add<KeyspaceCreateCommand>(keyspace, "create", "Create a keyspace");
   tree.Add<KeyspaceDeleteCommand>(keyspace, "delete", "Delete a keyspace with all its keys");
+  tree.Add<KeyspaceHistoryCommand>(keyspace, "history", "Turn the history of raw keys on or off");
   DeclareQuotaCommands(tree, keyspace);
 }
 

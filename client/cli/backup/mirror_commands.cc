@@ -241,6 +241,10 @@ class PromoteCommand final : public TargetCommand {
                       target.id(), troubles.empty() ? "all" : "the", toolkit::PartnerText(name),
                       toolkit::TimestampText(mirror->position()));
       for (const std::string& trouble : troubles) result.text += fmt::format("but {}\n", trouble);
+      if (mirror->is_copying() || !mirror->troubles().empty()) {
+        result.code = context.console.Explain(
+            absl::FailedPreconditionError("the standby lacks some of what its mirror covers"));
+      }
       for (const std::string& part : toolkit::LeftOutBy(*mirror))
         result.text += fmt::format("not mirrored: {}\n", part);
     }
@@ -251,6 +255,7 @@ class PromoteCommand final : public TargetCommand {
   // The keys for which the mirror's position does not hold, in sentences.
   static std::vector<std::string> ExceptionsOf(const backup::v1::Mirror& mirror) {
     std::vector<std::string> texts = toolkit::LeftKeyspacesOf(mirror);
+    if (mirror.is_copying()) texts.emplace_back("the first copy of some keys had not been made");
     // The remedy, which follows a semicolon, would now delete what may be the only copy.
     for (const std::string& trouble : mirror.troubles()) {
       texts.push_back(trouble.substr(0, trouble.find("; ")));

@@ -44,7 +44,7 @@ absl::Status Loader::OpenBulkClient() {
   const client::KeyCodec& codec = regions->codec();
   // A ring scatters ascending keys, and raw keys with history get no tables.
   const bool has_history =
-      !context_.transactional && codec.is_v2() && HasHistory(codec.keyspace().value());
+      !context_.transactional && codec.is_v2() && HasHistoryBit(codec.keyspace().value());
   if (codec.is_hashed() || has_history) return absl::OkStatus();
   ASSIGN_OR_RETURN(client::KeySets* const key_sets, context_.session.key_sets());
   bulk_client_ = key_sets->OpenForLoading(codec, context_.transactional);

@@ -11,6 +11,8 @@ namespace {
 
 constexpr env::Duration kKeeperTick = std::chrono::milliseconds(100);
 constexpr int kHeartbeatsPerTtl = 3;
+constexpr std::chrono::milliseconds kTimestampInterval{1000};
+constexpr int64_t kJumpMs = 200;
 // Each change of a barrier is a replicated write in PD.
 constexpr env::Duration kBarrierPause = std::chrono::seconds(1);
 constexpr env::Duration kBarrierRenewal = std::chrono::seconds(10);
@@ -74,18 +76,32 @@ void Keeper::Tick() {
   const env::Instant now = services_->Now();
   std::vector<TxnIdentity> due;
   bool goes_on = false;
+  bool needs_time = false;
   {
     MutexLock lock(mutex_);
+    const int64_t offset_ms = services_->pd_offset_ms();
+    const bool has_jumped = offset_ms - std::exchange(pd_offset_ms_, offset_ms) > kJumpMs;
     for (Held& held : held_) {
-      if (held.heartbeat_at > now) continue;
+      if (held.txn.primary.empty()) continue;
+      needs_time |= now >= std::max(next_timestamp_, held.txn.began + kTimestampInterval);
+      if (held.heartbeat_at > now && !has_jumped) continue;
       held.heartbeat_at = now + held.txn.options.lock_ttl / kHeartbeatsPerTtl;
       due.push_back(held.txn);
     }
+    if (needs_time) next_timestamp_ = now + kTimestampInterval;
     goes_on = is_ticking_ = !held_.empty() || has_barrier_;
   }
   for (const TxnIdentity& txn : due) SendHeartbeat(txn);
+  if (needs_time) AskForTime();
   UpdateBarrier();
   if (goes_on) ScheduleTick();
+}
+
+// Others judge locks by timestamps. If these have jumped, the next tick renews all locks.
+void Keeper::AskForTime() {
+  if (!services_->BeginBackground()) return;
+  services_->GetTimestamp(services_->core().BudgetFor(kTimestampInterval),
+                          [services = services_](const auto&) { services->EndBackground(); });
 }
 
 // Its result does not matter: the commit finds out whether the locks were lost.
@@ -95,7 +111,7 @@ void Keeper::SendHeartbeat(const TxnIdentity& txn) {
   kvrpcpb::TxnHeartBeatRequest request;
   request.set_primary_lock(txn.primary);
   request.set_start_version(txn.start_ts);
-  request.set_advise_lock_ttl(txn.LockTtlMs(services_->Now()));
+  request.set_advise_lock_ttl(services_->LockTtlMs(txn, services_->Now()));
   KeyCall<&methods::kKvTxnHeartBeat>::Run(
       services_, services_->core().BudgetFor(txn.options.lock_ttl), txn.primary, std::move(request),
       [services = services_](const auto&) { services->EndBackground(); });

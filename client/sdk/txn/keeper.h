@@ -51,6 +51,7 @@ class Keeper : public std::enable_shared_from_this<Keeper> {
   void ScheduleTick();
   void Tick();
   void SendHeartbeat(const TxnIdentity& txn);
+  void AskForTime();
   // The barrier that is needed now, or 0 if none is.
   Timestamp WantedBarrier(env::Instant now) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void UpdateBarrier();
@@ -63,6 +64,10 @@ class Keeper : public std::enable_shared_from_this<Keeper> {
   std::list<Held> held_ ABSL_GUARDED_BY(mutex_);
   bool is_ticking_ ABSL_GUARDED_BY(mutex_) = false;
   bool is_stopped_ ABSL_GUARDED_BY(mutex_) = false;
+  // No timestamp is requested for the sake of locks before then.
+  env::Instant next_timestamp_ ABSL_GUARDED_BY(mutex_);
+  // Services::pd_offset_ms at the last tick.
+  int64_t pd_offset_ms_ ABSL_GUARDED_BY(mutex_) = INT64_MAX / 2;
   bool is_calling_pd_ ABSL_GUARDED_BY(mutex_) = false;
   // PD may have a barrier of this client.
   bool has_barrier_ ABSL_GUARDED_BY(mutex_) = false;

@@ -47,7 +47,7 @@ class Locker final : public TxnFanout<&methods::kKvPessimisticLock> {
     request.set_start_version(txn_.start_ts);
     request.set_for_update_ts(txn_.start_ts);
     request.set_min_commit_ts(txn_.start_ts + 1);
-    request.set_lock_ttl(txn_.LockTtlMs(sent_at_));
+    request.set_lock_ttl(services().LockTtlMs(txn_, sent_at_));
     request.set_is_first_lock(is_first_ && part.begin() == 0 && part.size() == 1);
     request.set_return_values(reads_values_);
     const bool is_single = part.size() == 1;

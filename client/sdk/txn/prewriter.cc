@@ -51,7 +51,7 @@ class Prewriter final : public TxnFanout<&methods::kKvPrewrite> {
       request.mutable_context()->set_disk_full_opt(kvrpcpb::AllowedOnAlmostFull);
     request.set_primary_lock(txn_.primary);
     request.set_start_version(txn_.start_ts);
-    request.set_lock_ttl(txn_.LockTtlMs(services().Now()));
+    request.set_lock_ttl(services().LockTtlMs(txn_, services().Now()));
     request.set_txn_size(key_count());
     request.set_for_update_ts(options_.for_update_ts);
     request.set_min_commit_ts(options_.min_commit_ts);

@@ -2,9 +2,11 @@
 
 #include <spdlog/fmt/fmt.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "common/base/bytes.h"
+#include "flotilla/client/txn_client.h"
 
 namespace flotilla::client::txn {
 
@@ -34,6 +36,9 @@ void Services::AskForTimestamp(RetryBudget budget, Callback<Timestamp> callback)
   pd_->GetTimestampsBy(
       budget.deadline(), 1,
       [this, budget, callback = std::move(callback)](absl::StatusOr<Timestamp> timestamp) mutable {
+        if (timestamp.ok()) {
+          pd_offset_ms_ = UnixTimeOf(*timestamp).count() - env::Millis(Now().time_since_epoch());
+        }
         if (timestamp.ok() || absl::IsPermissionDenied(timestamp.status())) {
           return std::move(callback)(std::move(timestamp));
         }
@@ -49,6 +54,13 @@ void Services::AskForTimestamp(RetryBudget budget, Callback<Timestamp> callback)
                                       AskForTimestamp(budget, std::move(callback));
                                     });
       });
+}
+
+uint64_t Services::LockTtlMs(const TxnIdentity& txn, env::Instant now) const {
+  const int64_t pd_ms = env::Millis(now.time_since_epoch()) + pd_offset_ms();
+  const int64_t age_ms =
+      std::max(env::Millis(now - txn.began), pd_ms - UnixTimeOf(txn.start_ts).count());
+  return static_cast<uint64_t>(age_ms + txn.options.lock_ttl.count());
 }
 
 void Services::Suspect(Timestamp start_ts) {

@@ -2,6 +2,7 @@
 #ifndef FLOTILLA_CLIENT_SDK_TXN_SERVICES_H_
 #define FLOTILLA_CLIENT_SDK_TXN_SERVICES_H_
 
+#include <atomic>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -46,6 +47,8 @@ class DecidedCache {
   std::deque<Timestamp> order_ ABSL_GUARDED_BY(mutex_);
 };
 
+struct TxnIdentity;
+
 class Services {
  public:
   Services(Core* core, pdclient::PdClient* pd, metrics::Registry* registry)
@@ -60,6 +63,12 @@ class Services {
 
   // Retries while PD is unavailable. The PD client merges concurrent calls into one request.
   void GetTimestamp(RetryBudget budget, Callback<Timestamp> callback);
+
+  // The TTL that keeps a lock for the transaction's lock_ttl beyond `now`. It counts from start_ts
+  // in the time of timestamps, which may jump ahead of this process's.
+  uint64_t LockTtlMs(const TxnIdentity& txn, env::Instant now) const;
+  // The time of the last timestamp minus that of the monotonic clock.
+  int64_t pd_offset_ms() const { return pd_offset_ms_.load(); }
 
   // Notes that a lock request has waited in vain for this transaction: its client may have crashed.
   void Suspect(Timestamp start_ts);
@@ -91,6 +100,7 @@ class Services {
   TxnMetrics metrics_;
   DecidedCache decided_;
   size_t busy_from_ = 8;
+  std::atomic<int64_t> pd_offset_ms_{INT64_MIN / 2};
   mutable Mutex mutex_;
   CondVar idle_;
   size_t background_ ABSL_GUARDED_BY(mutex_) = 0;
@@ -100,12 +110,6 @@ class Services {
 
 // What the requests of one transaction have in common.
 struct TxnIdentity {
-  // A lock's TTL counts from start_ts.
-  uint64_t LockTtlMs(env::Instant now) const {
-    const auto age = std::chrono::duration_cast<std::chrono::milliseconds>(now - began);
-    return static_cast<uint64_t>((age + options.lock_ttl).count());
-  }
-
   Timestamp start_ts = 0;
   env::Instant began{};
   TxnOptions options{};

@@ -72,8 +72,8 @@ tls:
     # Such as {kind: ClusterIssuer, name: internal}. Empty: the chart creates an authority of its own.
     issuerRef: {}
 
-# Each upgrade creates what is missing of these two lists. It deletes nothing, and refuses another partitioning or history
-# for a keyspace that exists.
+# Each upgrade creates what is missing of these two lists. It deletes nothing, and refuses another partitioning
+# for a keyspace that exists. It switches history only where `history` is set.
 keyspaces: []
 # - name: orders
 #   partitioning: hash

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/backup/fence.h"
+#include "common/backup/history_state.h"
 #include "pd/schedule/checker/checker.h"
 #include "pd/schedule/operator_builder.h"
 #include "pd/schedule/placement/region_fit.h"
@@ -78,6 +79,7 @@ std::optional<Operator> CheckMerge(const ScheduleView& view, const RegionInfo& r
         neighbour->approximate_bytes + region.approximate_bytes <= config.max_joined_bytes &&
         neighbour->approximate_keys + region.approximate_keys <= config.max_joined_keys;
     if (!fits || !backup::FencesAllowMerge(region.meta, neighbour->meta)) continue;
+    if (!backup::HistoriesAllowMerge(region.meta, neighbour->meta)) continue;
     if (std::string reason = WhyKept(view, *neighbour, is_unused); !reason.empty()) {
       keep(*neighbour, reason);
       continue;

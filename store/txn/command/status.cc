@@ -31,11 +31,13 @@ absl::Status RollBackOnce(const Reader& reader, const KeyState& state, Timestamp
 // Rolls back an expired primary lock. A live one is made to commit above the caller's version if
 // possible, so that the caller can read past the transaction's locks instead of waiting.
 void CheckPrimaryLock(const KeyState& state, const kvrpcpb::CheckTxnStatusRequest& request,
-                      kvrpcpb::CheckTxnStatusResponse* response, Writes* writes) {
+                      kvrpcpb::CheckTxnStatusResponse* response, Writes* writes,
+                      uint64_t grace_ms) {
   Lock lock = *state.lock;
+  const uint64_t ttl_ms = lock.ttl_ms + std::min(grace_ms, UINT64_MAX - lock.ttl_ms);
   // An async commit is decided by all its keys, not by the primary's TTL.
   if (!lock.is_async || request.force_sync_commit()) {
-    if (locks::HasExpired(lock.start_ts, lock.ttl_ms, request.current_ts())) {
+    if (locks::HasExpired(lock.start_ts, ttl_ms, request.current_ts())) {
       if (lock.kind == Kind::kPessimistic && request.resolving_pessimistic_lock()) {
         RemoveLock(state, writes);
         response->set_action(kvrpcpb::TTLExpirePessimisticRollback);
@@ -54,7 +56,7 @@ void CheckPrimaryLock(const KeyState& state, const kvrpcpb::CheckTxnStatusReques
       response->set_action(kvrpcpb::MinCommitTSPushed);
     }
   }
-  response->set_lock_ttl(lock.ttl_ms);
+  response->set_lock_ttl(ttl_ms);
   FillLockInfo(state.key, lock, response->mutable_lock_info());
 }
 
@@ -62,7 +64,8 @@ void CheckPrimaryLock(const KeyState& state, const kvrpcpb::CheckTxnStatusReques
 
 absl::Status CheckTxnStatus(const engine::KvEngine& engine,
                             const kvrpcpb::CheckTxnStatusRequest& request,
-                            kvrpcpb::CheckTxnStatusResponse* response, Writes* writes) {
+                            kvrpcpb::CheckTxnStatusResponse* response, Writes* writes,
+                            uint64_t grace_ms) {
   const Timestamp start_ts = request.lock_ts();
   RETURN_IF_ERROR(CheckTimestamp("lock_ts", start_ts));
   Reader reader(engine);
@@ -76,7 +79,7 @@ absl::Status CheckTxnStatus(const engine::KvEngine& engine,
       return absl::OkStatus();
     }
     if (!is_mismatch && commit_ts == 0) {
-      CheckPrimaryLock(state, request, response, writes);
+      CheckPrimaryLock(state, request, response, writes, grace_ms);
       return absl::OkStatus();
     }
     // The pessimistic lock is stale: it came after the commit, or names another primary key.

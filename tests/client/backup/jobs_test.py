@@ -38,7 +38,7 @@ class JobsTest(unittest.TestCase):
         for keys in TXN, EVENTS:
             site.cli(*keys, "region", "split", "order/2")
             site.load(keys, "order/", "first")
-        site.cli("kv", "put", "without history", "first")
+        site.cli("kv", "put", "of DEFAULT", "first")
         site.cli("sql", "CREATE TABLE t(x); CREATE INDEX i ON t(x); INSERT INTO t VALUES (1)")
         # GC keeps at least 10 seconds, and takes longer to pass a stopped log. It does so during the other tests.
         cls.stopped_log = cls.begin_log(cls.addClassCleanup, site.directory / "lost", *EVENTS)
@@ -78,7 +78,7 @@ class JobsTest(unittest.TestCase):
             site.cli(*keys, "kv", "delete", "order/12")
         site.cli(*EVENTS, "kv", "put", "lease", "1", "--ttl", "10h")
         site.cli("sql", "INSERT INTO t VALUES (2)")
-        site.cli("kv", "put", "without history", "second")
+        site.cli("kv", "put", "of DEFAULT", "second")
         before, moment = [site.checksum(*keys) for keys in sets], site.now()
         log = self.job("backup", "log", folder)
         log.reach(moment)
@@ -94,8 +94,8 @@ class JobsTest(unittest.TestCase):
         self.assertEqual([new.checksum(*keys) for keys in sets], before)
         self.assertEqual(new.cli("sql", "SELECT sum(x) FROM t INDEXED BY i")["rows"], [[3]])
         self.assertAlmostEqual(new.cli(*EVENTS, "kv", "ttl", "lease")["ttl_seconds"], 36000, delta=900)
-        self.assertEqual(new.cli("kv", "get", "without history")["value"], "first")
-        self.assertIn("raw keys of keyspace DEFAULT have no history", str(restored["not_of_that_time"]))
+        self.assertEqual(new.cli("kv", "get", "of DEFAULT")["value"], "second")
+        self.assertNotIn("history", str(restored["not_of_that_time"]))
         self.assertIn("has logs from", new.cli("restore", folder, "--at", "1 hour ago", code=1))
         self.assertIn("has logs from", new.cli("restore", folder, "--at", "2099-01-01", code=1))
         self.assertIn("is not a time", new.cli("restore", folder, "--at", "teatime", code=2))
@@ -109,7 +109,7 @@ class JobsTest(unittest.TestCase):
             for keyspace in "DEFAULT", "events":
                 site.cli("restore", folder, "--at", moment, "--keyspace", keyspace, "--prefix", "order/", "--replace", "--yes")
             self.assertEqual(site.checksum(*EVENTS), before[1])
-            self.assertEqual(site.cli("kv", "get", "without history")["value"], "second")
+            self.assertEqual(site.cli("kv", "get", "of DEFAULT")["value"], "second")
             new.cli("restore", folder, "--at", site.now(), "--replace", "--yes")
             self.assertEqual([new.checksum(*keys) for keys in sets[:3]], [site.checksum(*keys) for keys in sets[:3]])
         # It waits until the stores have removed the keys and their history.

@@ -53,7 +53,7 @@ class MirrorTest(unittest.TestCase):
         for keys in sets:
             site.load(keys, "m/", "first")
             site.cli(*keys, "kv", "delete", "--prefix", "m/1", "--yes")
-        self.assertIn("no history: DEFAULT", job.end(signal.SIGKILL)[1])
+        self.assertIn("raw keys have history for this mirror", job.end(signal.SIGKILL)[1])
         for keys in sets:
             site.cli(*keys, "kv", "put", "m/200", "erased before it was read")
             site.cli(*keys, "kv", "delete", "--prefix", "m/2", "--yes")
@@ -167,7 +167,7 @@ class MirrorTest(unittest.TestCase):
     def test_a_promotion_gives_the_reasons_of_troubles_and_counts_those_beyond_its_list(self):
         self.recreate(*"abcdefghij")
         self.site.cli(*self.mirror, "--once", code=1)
-        text = self.target.run("mirror", "promote").stdout
+        text = self.target.run("mirror", "promote", code=1).stdout
         self.assertEqual(text.count("that are not this mirror's\n"), 8, text)
         self.assertIn("but the keys of 2 more key sets are not mirrored", text)
         self.assertNotIn("--replace", text)
@@ -198,7 +198,7 @@ class MirrorTest(unittest.TestCase):
         target.cli("keyspace", "delete", "both", "--yes", "--no-wait")
         site.cli("keyspace", "create", "again")
         site.cli(*self.mirror, "--once", code=1)
-        text = target.run("mirror", "promote").stdout
+        text = target.run("mirror", "promote", code=1).stdout
         for name in "gone", "again":
             self.assertRegex(text, f"but keyspace {name} .* stays as of 2")
         self.assertNotRegex(text, "all commits|--replace|both")

@@ -33,7 +33,7 @@ class KeysTest(unittest.TestCase):
         self.site.cli(*ORDERS, "kv", "put", "k", "paid")
         set_state(self.site, "DISABLED")
 
-    def test_a_standby_follows_a_disabled_keyspace_and_names_its_raw_keys(self):
+    def test_a_standby_follows_a_disabled_keyspace_and_leaves_out_no_raw_keys(self):
         site, standby = self.site, self.other
         site.cli(*self.mirror, "--once")
         self.add_disabled_keyspace()
@@ -50,8 +50,8 @@ class KeysTest(unittest.TestCase):
         site.cli("keyspace", "create", "late")
         said.append(job.end(signal.SIGCONT)[1])
         self.assertNotIn("late", standby.run("keyspace", "list").stdout)
-        for text in *said, promoted["promoted"][0]["left_out"][0]:
-            self.assertIn("no history: DEFAULT, orders, invoices", text)
+        for text in *said, str(promoted["promoted"][0]["left_out"]):
+            self.assertNotIn("no history", text)
         self.assertIn("placement rules", promoted["not_carried"])
 
     def test_the_copy_of_an_archived_keyspace_is_disabled(self):

@@ -89,6 +89,7 @@ constexpr CommandRow kCommandRows[] = {
     {"keyspace audit", "none on", "cj"},
     {"keyspace create", "x --arcs 16", "cjb"},
     {"keyspace delete", "none", "cjp"},
+    {"keyspace history", "none on", "cj"},
     {"keyspace list", "", "cj"},
     {"keyspace usage", "", "cj"},
     {"kv cas", "00 00", "cjktb"},

@@ -221,7 +221,7 @@ class WatchTest(unittest.TestCase):
     def test_what_cannot_be_watched_is_explained(self):
         self.assertIn("--history", self.text("watch", code=FAILED))
         self.assertIn("range, with history", self.text("keyspace", "list"))
-        self.assertIn("by range", self.text("keyspace", "create", "x", "--history", "--partitioning", "hash", code=FAILED))
+        self.assertIn("arcs, with history", self.text("keyspace", "create", "x", "--history", "--partitioning", "hash"))
         self.assertIn("is not a time", self.text(*TXN, "watch", "--until", "soon", code=USAGE))
         self.assertIn("in the future", self.text(*TXN, "watch", "--after", "2999-01-01", code=FAILED))
         for options in [], ["--contents"], ["--after", "1m ago"]:

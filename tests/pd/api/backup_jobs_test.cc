@@ -273,7 +273,7 @@ TEST_F(BackupJobsTest, InvalidSchedulesAreRefused) {
       {[](Schedule& s) { s.set_full_every(0); }, "at least one backup"},
       {[](Schedule& s) { s.clear_location(); }, "needs a location"},
       {[](Schedule& s) { s.set_token("../x"); }, "a token"},
-      {[](Schedule& s) { s.set_location(std::string(70'000, 'a')); }, "the limit is 65536"}};
+      {[](Schedule& s) { s.set_location(std::string(140'000, 'a')); }, "the limit is 131072"}};
   for (const auto& [spoil, error] : cases) {
     JobsChange change = Hourly("a");
     spoil(*change.mutable_set_schedule());

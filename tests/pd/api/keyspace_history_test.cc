@@ -52,11 +52,17 @@ TEST_F(KeyspaceHistoryTest, TheIdShowsTheHistory) {
   EXPECT_EQ(store_.reader().DeletedKeyspaces()->ranges(0).first(), 1 | kHistoryBit);
 }
 
-TEST_F(KeyspaceHistoryTest, ItNeedsRanges) {
+TEST_F(KeyspaceHistoryTest, AHashedKeyspaceHasHistoryWithoutTheBit) {
   EXPECT_THAT(Create("a", {{"history", "false"}}), HasSubstr("history is true, or is left out"));
-  EXPECT_THAT(Create("a", {{"history", "true"}, {"partitioning", "hash"}, {"arcs", "4"}}),
-              HasSubstr("must be partitioned by range"));
-  EXPECT_EQ(Create("a", {{"history", "true"}, {"partitioning", "range"}}), "");
+  const std::map<std::string, std::string> hashed = {
+      {"history", "true"}, {"partitioning", "hash"}, {"arcs", "4"}};
+  const std::shared_ptr<LeaderState> state = leadership_.Current();
+  state->version = kOldestClusterVersion;
+  EXPECT_THAT(Create("a", hashed), HasSubstr("finish the upgrade first"));
+  state->version = kNewestClusterVersion;
+  ASSERT_EQ(Create("a", hashed), "");
+  EXPECT_EQ(IdOf("a"), 1u);
+  EXPECT_THAT(state->directive_source.SwitchedKeyspaces(), ::testing::ElementsAre(1));
 }
 
 TEST_F(KeyspaceHistoryTest, AReplayedEntryWithoutTheFlagCreatesNoHistory) {

@@ -141,9 +141,17 @@ bool Pause(Cluster& cluster, env::Random& random) {
 
 bool JumpWallClock(Cluster& cluster, env::Random& random) {
   const auto max = static_cast<uint64_t>(cluster.plan().max_wall_skew_ms);
-  const int64_t skew =
-      static_cast<int64_t>(random.Uniform(2 * max + 1)) - static_cast<int64_t>(max);
-  const size_t which = random.Uniform(cluster.stores().size() + cluster.pd().size());
+  int64_t skew = static_cast<int64_t>(random.Uniform(2 * max + 1)) - static_cast<int64_t>(max);
+  size_t which = random.Uniform(cluster.stores().size() + cluster.pd().size());
+  // One server of a run is off by hours or days, which must not show in any answer.
+  if (cluster.plan().has_wrong_clock && random.Chance(0.7)) {
+    constexpr int64_t kHourMs = 3'600'000;
+    const uint64_t number = cluster.plan().seed / 4 % 3;
+    which = cluster.plan().seed / 2 % 2 == 0
+                ? number % cluster.stores().size()
+                : cluster.stores().size() + number % cluster.pd().size();
+    skew = (random.Chance(0.5) ? kHourMs : -kHourMs) * static_cast<int64_t>(random.Between(1, 72));
+  }
   const bool is_store = which < cluster.stores().size();
   cluster.Note(fmt::format("the wall clock of process {} is {} ms off", which, skew));
   if (is_store) {

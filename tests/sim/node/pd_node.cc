@@ -72,7 +72,7 @@ void PdNode::Start(env::Random random) {
   CHECK_OK(replica.status());
   running_->replica = *std::move(replica);
   pd::PdService::Parts parts;
-  parts.clock = &process.scheduler;
+  parts.clock = &running_->replica->clock();
   parts.members = &running_->replica->members();
   parts.membership = &running_->replica->membership();
   parts.leadership = &running_->replica->leadership();

@@ -70,6 +70,7 @@ struct StoreNode::Running {
   }
 
   Process process;
+  env::AdjustedClock agreed_time{&process.scheduler};
   const env::Random crash;
   std::unique_ptr<pdclient::GrpcPdClient> pd;
   std::unique_ptr<env::FileLock> lock;
@@ -139,7 +140,8 @@ absl::Status StoreNode::Open(Running& running, env::Random random) {
   store::StoreCoreOptions core_options = options_.core;
   ASSIGN_OR_RETURN(core_options.cluster_version, store::AwaitClusterVersion(pd));
   RETURN_IF_ERROR(store::EnsureClusterBootstrapped(disk_->engine, pd, self));
-  const store::StartingData data{&disk_->files, kDataDir, disk_->log.engine().DurablePosition()};
+  const store::StartingData data{&disk_->files, kDataDir, disk_->log.engine().DurablePosition(),
+                                 &running.agreed_time};
   if (options_.max_workers > 0) {
     env::Random workers = random.Fork("workers");
     core_options.host.raft_workers = 1 + static_cast<int>(workers.Uniform(options_.max_workers));
@@ -154,6 +156,7 @@ absl::Status StoreNode::Open(Running& running, env::Random random) {
   store::StoreDependencies dependencies;
   dependencies.codec = codec_.get();
   dependencies.clock = &process.scheduler;
+  dependencies.agreed_time = &running.agreed_time;
   dependencies.random = random.Fork("core");
   dependencies.scheduler = &process.scheduler;
   dependencies.files = &disk_->files;

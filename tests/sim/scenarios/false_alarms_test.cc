@@ -17,6 +17,7 @@ class FalseAlarmsTest : public TxnClusterTest {
  protected:
   void Adjust(Plan& plan) override {
     plan.txn.mirror_chance = plan.txn.erasures_chance = plan.txn.tables_chance = 0;
+    plan.txn.history_chance = 0;
   }
   // Replaces the crashed processes of `clients` meanwhile, as a simulation does.
   template <typename Clients>

@@ -326,7 +326,7 @@ TEST_F(FeedTest, ADestroyedRangeIsOneEventUnlessPdComesTooLate) {
   EXPECT_THAT(In(ReadAfter(written)), ElementsAre("GAP a b", "DELETE_RANGE a b"));
 }
 
-TEST_F(FeedTest, OldValuesCountAgainstTheSizeOfAWriteWithHistory) {
+TEST_F(FeedTest, OldValuesMakeNoWriteTooLarge) {
   client::RawClient& raw = RawClient(kHistoryBit + 1);
   std::optional<absl::Status> status;
   const auto note = [&status](const absl::Status& outcome) { status = outcome; };
@@ -339,8 +339,15 @@ TEST_F(FeedTest, OldValuesCountAgainstTheSizeOfAWriteWithHistory) {
     raw.PutAsync(key, std::string(3 << 20, 'v'), {}, note);
     EXPECT_EQ(outcome(), "OK");
   }
+  const feed::Options options{.after = Now(), .with_old_values = true};
   raw.BatchDeleteAsync(keys, {}, note);
-  EXPECT_THAT(outcome(), ::testing::HasSubstr("write fewer keys at once"));
+  EXPECT_EQ(outcome(), "OK");
+  feed_ = feed::Feed::Open(client::RangeSource::Of(raw.core()), options).value();
+  RunFor(std::chrono::seconds(1));
+  TakeBatch();
+  feed_->Cancel();
+  ASSERT_THAT(TextsOf(events_, 0), ElementsAre("DELETE a ", "DELETE b ", "DELETE c "));
+  EXPECT_EQ(events_[2].old_value().size(), 3u << 20);
 }
 
 // A reader has seen commits that this cluster may lack.
@@ -447,7 +454,8 @@ TEST_F(LostCommitsTest, NoReaderFromTheSourcePassesTheEndOfAMirror) {
 
 TEST_F(FeedTest, RawKeysWithoutHistoryHaveNoFeed) {
   const auto feed = feed::Feed::Open(client::RangeSource::Of(RawClient(1).core()), {});
-  EXPECT_THAT(std::string(feed.status().message()), ::testing::HasSubstr("--history"));
+  RunFor(std::chrono::seconds(1));
+  EXPECT_THAT(feed.value()->Take().status().ToString(), HasSubstr("--history"));
 }
 
 class RawHistoryTest : public FeedTest {

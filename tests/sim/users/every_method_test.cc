@@ -65,8 +65,8 @@ const std::set<std::string_view> kNotScreened = {
     // A client needs the primary key of a transaction that it meets.
     "kvrpcpb.LockInfo.primary_lock", "kvrpcpb.MvccLock.primary", "kvrpcpb.WriteConflict.primary",
     // These are texts about the request.
-    "flotilla.backup.v1.ExportResponse.error", "flotilla.feed.v1.ReadResponse.error",
-    "flotilla.query.v1.MapResponse.error",
+    "flotilla.history.v1.AwaitResponse.error", "flotilla.backup.v1.ExportResponse.error",
+    "flotilla.feed.v1.ReadResponse.error", "flotilla.query.v1.MapResponse.error",
     // These are copied from `regions` after that was screened.
     "kvrpcpb.SplitRegionResponse.left", "kvrpcpb.SplitRegionResponse.right",
     // Stores leave it empty.

@@ -201,7 +201,8 @@ kvrpcpb::CleanupResponse CommandRunner::Run(const kvrpcpb::CleanupRequest& reque
 }
 
 kvrpcpb::CheckTxnStatusResponse CommandRunner::Run(const kvrpcpb::CheckTxnStatusRequest& request) {
-  return RunWrite<kvrpcpb::CheckTxnStatusResponse>(request, CheckTxnStatus);
+  return RunWrite<kvrpcpb::CheckTxnStatusResponse>(
+      request, [](auto&&... all) { return CheckTxnStatus(all...); });
 }
 
 kvrpcpb::CheckSecondaryLocksResponse CommandRunner::Run(

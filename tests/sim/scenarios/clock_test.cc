@@ -1,0 +1,141 @@
+// Wall clocks that are wrong, and timestamps that jump.
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "client/feed/feed.h"
+#include "common/base/history_keyspace.h"
+#include "tests/sim/node/txn_process.h"
+#include "tests/sim/scenarios/txn_cluster.h"
+
+namespace flotilla::sim {
+namespace {
+
+using std::chrono::milliseconds;
+using std::chrono::seconds;
+
+constexpr int64_t kWrongByMs = 3'600'000;
+
+class ClockTest : public TxnClusterTest {
+ protected:
+  PdNode& pd() { return *cluster_->pd().front(); }
+  int64_t TimestampMillis() { return client::UnixTimeOf(Now()).count(); }
+  void RestartPd() {
+    pd().Kill();
+    pd().Start(env::Random(2));
+  }
+  // Timestamps jump by as much.
+  void StepAllClocks() {
+    for (const auto& store : cluster_->stores()) store->SetWallSkew(kWrongByMs);
+    pd().SetWallSkew(kWrongByMs);
+    RestartPd();
+  }
+};
+
+TEST_F(ClockTest, AMemberThatStartsWithAWrongClockDoesNotMisdateTimestamps) {
+  for (const int64_t skew_ms : {kWrongByMs, -kWrongByMs}) {
+    pd().Kill();
+    RunFor(seconds(60));
+    pd().SetWallSkew(skew_ms);
+    pd().Start(env::Random(2));
+    const int64_t first_ms = TimestampMillis();
+    EXPECT_NEAR(first_ms, node(0).scheduler().WallMillis(), 1000) << skew_ms;
+  }
+}
+
+TEST_F(ClockTest, AMemberThatStartsWithAWrongClockDropsNoBarrier) {
+  const auto set_barrier = [this, timestamp = Now()](const std::string& id) {
+    pdpb::SetGCBarrierRequest request;
+    request.set_barrier_id(id);
+    request.set_barrier_ts(timestamp);
+    request.set_ttl_seconds(600);
+    bool is_set = false;
+    cluster_->clients()
+        .front()
+        ->pd()
+        .CallMethod<pdpb::SetGCBarrierRequest, pdpb::SetGCBarrierResponse>(
+            "pdpb.PD/SetGCBarrier", request, [&](const auto& response) { is_set = response.ok(); });
+    return RunUntil([&] { return is_set; });
+  };
+  ASSERT_TRUE(set_barrier("stopped"));
+  pd().SetWallSkew(kWrongByMs);
+  RestartPd();
+  ASSERT_TRUE(set_barrier("running"));
+  EXPECT_TRUE(pd().replica().store().reader().Barrier("stopped").value().has_value());
+}
+
+TEST_F(ClockTest, StoresWithWrongClocksKeepKeysAlsoWithoutPd) {
+  ClientNode client(&cluster_->world(), &cluster_->fabric(), "raw",
+                    {LibraryOptions(), 0, KeyspaceId(1)}, env::Random(1));
+  ASSERT_EQ(client.Connect(), absl::OkStatus());
+  const auto exists = [&] {
+    std::optional<bool> found;
+    client.raw().GetAsync("k", {}, [&](const auto& value) { found = value.value().has_value(); });
+    RunUntil([&] { return found.has_value(); });
+    return found.value();
+  };
+  client.raw().PutAsync("k", "v", {.ttl = seconds(60)}, [](const auto& put) { CHECK_OK(put); });
+  RunFor(seconds(2));
+  pd().Kill();
+  for (const auto& store : cluster_->stores()) store->SetWallSkew(kWrongByMs);
+  RunFor(seconds(50));
+  EXPECT_TRUE(exists());
+  RunFor(seconds(10));
+  EXPECT_FALSE(exists());
+}
+
+TEST_F(ClockTest, TimestampsThatAreAheadExpireNoOldValue) {
+  StepAllClocks();
+  RunFor(seconds(10));
+  for (const auto& store : cluster_->stores()) store->SetWallSkew(0);
+  pd().SetWallSkew(0);
+  RunFor(seconds(10));
+  ASSERT_GT(TimestampMillis() - node(0).scheduler().WallMillis(), kWrongByMs / 2);
+  ClientNode client(&cluster_->world(), &cluster_->fabric(), "raw",
+                    {LibraryOptions(), 0, KeyspaceId(kHistoryBit + 1)}, env::Random(1));
+  ASSERT_EQ(client.Connect(), absl::OkStatus());
+  client.raw().PutAsync("k", "old", {.ttl = seconds(60)}, [](const auto& put) { CHECK_OK(put); });
+  RunFor(seconds(1));
+  const feed::Options options{.after = Now(), .with_contents = true};
+  client.raw().PutAsync("k", "new", {}, [](const auto& put) { CHECK_OK(put); });
+  RunFor(seconds(1));
+  const auto feed = feed::Feed::Open(client::RangeSource::Of(client.raw().core()), options).value();
+  RunFor(seconds(1));
+  const feed::Batch batch = feed->Take().value().value();
+  feed->Cancel();
+  ASSERT_FALSE(batch.events.empty());
+  EXPECT_EQ(batch.events.front().value(), "old");
+}
+
+TEST_F(ClockTest, AHealthyClientKeepsItsLockWhenTimestampsJump) {
+  bool is_connected = false;
+  TxnProcess holder(&cluster_->world(), &cluster_->fabric(), "holder", LibraryOptions(),
+                    env::Random(1), [&](TxnProcess&) { is_connected = true; });
+  holder.UseKeyspace(KeyspaceId(1));
+  ASSERT_TRUE(RunUntil([&] { return is_connected; }));
+  std::optional<client::Transaction> txn;
+  bool is_locked = false;
+  holder.txn().BeginAsync({.mode = client::TxnMode::kPessimistic}, [&](auto begun) {
+    txn.emplace(std::move(begun).value());
+    txn->GetForUpdateAsync("a", {}, [&](const auto& value) { is_locked = value.ok(); });
+  });
+  ASSERT_TRUE(RunUntil([&] { return is_locked; }));
+  RunFor(seconds(2));
+  const auto is_alive = [&, start_ts = Records(left_).lock().start_ts()] {
+    kvrpcpb::CheckTxnStatusRequest request;
+    request.set_primary_key(left_);
+    request.set_lock_ts(start_ts);
+    request.set_current_ts(Now());
+    return Do(request).lock_ttl() != 0;
+  };
+  const int64_t before_ms = TimestampMillis();
+  StepAllClocks();
+  for (int look = 0; look < 100; ++look, RunFor(milliseconds(100))) ASSERT_TRUE(is_alive()) << look;
+  ASSERT_GT(TimestampMillis() - before_ms, kWrongByMs - 10'000);
+  holder.Crash();
+  RunFor(seconds(4));
+  EXPECT_FALSE(is_alive());
+}
+
+}  // namespace
+}  // namespace flotilla::sim
