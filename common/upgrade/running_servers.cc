@@ -63,6 +63,7 @@ absl::Status CheckPdIsUpgraded(pdclient::PdClient& pd, const std::vector<std::st
 absl::Status CheckAllStopped(const std::map<std::string, std::string>& names, rpc::EventLoop& loop,
                              rpc::ChannelPool& pool) {
   std::vector<std::string> addresses;
+  addresses.reserve(names.size());
   for (const auto& [address, name] : names) addresses.push_back(address);
   std::vector<std::string> older;
   for (const auto& [address, is_new] : AskReleases(addresses, loop, pool)) {

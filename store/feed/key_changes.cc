@@ -180,7 +180,8 @@ class RawChangeJob final : public ChangeJob {
       } else if (change.timestamp > AfterFor(key_) && !change.is_of_range) {
         ASSIGN_OR_RETURN(Event* const event, BeginEvent(key_, change.timestamp));
         // Timestamps may be ahead of the time by which keys expire.
-        const int64_t then_ms = std::min<int64_t>(now_ms(), txn::MillisOf(change.timestamp));
+        const int64_t then_ms =
+            std::min(now_ms(), static_cast<int64_t>(txn::MillisOf(change.timestamp)));
         if (change.before && !change.before->ExpiredAt(then_ms) && request().old_values()) {
           event->set_old_value(std::string(change.before->value));
         }
