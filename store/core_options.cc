@@ -77,6 +77,7 @@ StoreCoreOptions CoreOptionsOf(const StoreConfig& config) {
                        .bytes = config.admission.max_bytes};
   options.writes = WriteLimitsOf(config, options.host);
   options.snapshot.registry.root = absl::StrCat(config.data_dir, "/snapshot");
+  options.consistency.kept_dir = absl::StrCat(config.data_dir, "/quarantine");
   options.import_dir = absl::StrCat(config.data_dir, "/import");
   return options;
 }

@@ -105,12 +105,7 @@ StoreCore::StoreCore(const StoreCoreOptions& options, const StoreIdentity& ident
       room_(identity.store_id, deps_.disk, deps_.metrics),
       members_(deps_.pd, deps_.transport, deps_.metrics),
       hub_(deps_.engine, &index_),
-      consistency_(options.consistency,
-                   {.checker = {identity.store_id, &index_, &host_, deps_.clock, deps_.metrics},
-                    .cluster_id = identity.cluster_id,
-                    .engine = deps_.engine,
-                    .pd = deps_.pd,
-                    .background = deps_.background()},
+      consistency_(options.consistency, PartsOfConsistency(options.consistency),
                    deps_.random.Fork("consistency"),
                    std::bind_front(&net::Transport::Send, deps_.transport)),
       manager_({.store_id = identity.store_id,
@@ -147,7 +142,8 @@ StoreCore::StoreCore(const StoreCoreOptions& options, const StoreIdentity& ident
           UsageReport({identity.store_id, &tenants_, deps_.pd, deps_.users, deps_.process_cpu},
                       {&index_, deps_.codec, [this](auto view) { splits_.checker.Check(view); }}),
           HistorySwitch({identity.cluster_id, &index_, deps_.codec, &reader_, &host_, deps_.pd,
-                         deps_.clock, &cluster_version_})},
+                         deps_.clock, &cluster_version_}),
+          FindingFollower({&index_, &host_, deps_.pd, deps_.clock, &cluster_version_})},
       instructions_({.host = &host_,
                      .manager = &manager_,
                      .splitter = &splits_.splitter,
@@ -215,6 +211,7 @@ void StoreCore::AddStages() {
   deps_.scheduler->Add(deps_.disk);
   reports_.usage.AddTo(*deps_.scheduler);
   reports_.history.AddTo(*deps_.scheduler);
+  reports_.findings.AddTo(*deps_.scheduler);
   tenants_.Connect(deps_.scheduler->Add(&tenants_), &host_.gates());
 }
 
@@ -256,6 +253,15 @@ KvDependencies StoreCore::PartsOfRequests(HistoryWrites* history) {
           [this](const kvrpcpb::Context& context, std::vector<KeyRange> ranges, rpc::Done done) {
             txns_.destroyer().Destroy(context, std::move(ranges), std::move(done));
           }};
+}
+
+ConsistencyService::Dependencies StoreCore::PartsOfConsistency(const ConsistencyOptions& options) {
+  return {.checker = {identity_.store_id, &index_, &host_, deps_.clock, deps_.metrics,
+                      &cluster_version_},
+          .cluster_id = identity_.cluster_id,
+          .kept = {deps_.engine, deps_.files, deps_.disk, deps_.clock, options.kept_dir},
+          .pd = deps_.pd,
+          .background = deps_.background()};
 }
 
 SurvivorsApi::Parts StoreCore::PartsOfSurvivors() {

@@ -36,6 +36,7 @@
 #include "store/directory/bootstrap.h"
 #include "store/expiry/expiry_sweeper.h"
 #include "store/format/cluster_version.h"
+#include "store/heartbeat/finding_follower.h"
 #include "store/heartbeat/history_switch.h"
 #include "store/heartbeat/instruction_handler.h"
 #include "store/heartbeat/pd_sync.h"
@@ -202,6 +203,7 @@ class StoreCore {
     PdSync sync;
     UsageReport usage;
     HistorySwitch history;
+    FindingFollower findings;
   };
 
   // What is asked of the store by name of a method.
@@ -224,6 +226,7 @@ class StoreCore {
   void AddMethods();
   Entrance::Parts PartsOfEntrance(const StoreCoreOptions& options);
   KvDependencies PartsOfRequests(HistoryWrites* history);
+  ConsistencyService::Dependencies PartsOfConsistency(const ConsistencyOptions& options);
   SurvivorsApi::Parts PartsOfSurvivors();
   ExpirySweeper::Parts PartsOfExpiry(env::Duration interval);
   PdSync::Parts PartsOfSync();

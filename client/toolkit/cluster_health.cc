@@ -193,16 +193,19 @@ void FindDifferences(const ClusterState& state, std::vector<Problem>& problems) 
     if (check.has_majority()) {
       problems.push_back(
           {Kind::kReplicaDiffers,
-           fmt::format("region {}: the replica on store {} does not hold what the majority holds: "
-                       "`flotilla region repair {} --store {}` rebuilds it",
-                       id, stores, id, check.differing(0).store_id()),
+           fmt::format(
+               "region {}: the replica on store {} does not hold what the majority holds; "
+               "unless PD rebuilds it soon, `flotilla region repair {} --store {}` says why",
+               id, stores, id, check.differing(0).store_id()),
            check.differing(0).store_id(),
            {id}});
     } else {
       problems.push_back(
           {Kind::kNoReplicaAgrees,
-           fmt::format("region {}: the replicas on stores {} differ, and no majority agrees", id,
-                       stores),
+           fmt::format(
+               "region {}: the replicas on stores {} differ, and no majority agrees; start its "
+               "other stores, or choose one with `flotilla region repair {} --trust STORE`",
+               id, stores, id),
            0,
            {id}});
     }

@@ -19,7 +19,7 @@ FLOTILLA_REGION_ERROR(kProposalInMergingMode, "proposal_in_merging_mode", kUnava
 FLOTILLA_REGION_ERROR(kDataIsNotReady, "data_is_not_ready", kUnavailable, has_data_is_not_ready, "a stale read of raw keys, or above the safe timestamp", "ask the next peer")
 FLOTILLA_REGION_ERROR(kRegionNotInitialized, "region_not_initialized", kUnavailable, has_region_not_initialized, "the peer waits for its first snapshot", "ask the next peer")
 FLOTILLA_REGION_ERROR(kDiskFull, "disk_full", kResourceExhausted, has_disk_full, "this store or most of the region's are full", "retry")
-FLOTILLA_REGION_ERROR(kRecoveryInProgress, "recovery_in_progress", kUnavailable, has_recoveryinprogress, "only other servers of the protocol send it", "retry")
+FLOTILLA_REGION_ERROR(kRecoveryInProgress, "recovery_in_progress", kUnavailable, has_recoveryinprogress, "the replicas of the region differ, and none is known to be right", "retry; an operator runs `flotilla region repair --trust`")
 FLOTILLA_REGION_ERROR(kFlashbackInProgress, "flashback_in_progress", kUnavailable, has_flashbackinprogress, "the region is being [restored](../operating/backup.md) from a backup", "fail; feeds retry")
 FLOTILLA_REGION_ERROR(kFlashbackNotPrepared, "flashback_not_prepared", kUnavailable, has_flashbacknotprepared, "only other servers of the protocol send it", "fail")
 FLOTILLA_REGION_ERROR(kIsWitness, "is_witness", kUnavailable, has_is_witness, "only other servers of the protocol send it", "ask the next peer")

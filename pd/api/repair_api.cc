@@ -8,6 +8,7 @@
 #include "absl/strings/str_join.h"
 #include "common/base/log.h"
 #include "common/base/proto_text.h"
+#include "common/pdclient/quarantine.h"
 #include "pd/api/audit.h"
 #include "pd/schedule/replica_rebuild.h"
 #include "pd/schedule/store_loss.h"
@@ -29,6 +30,22 @@ std::optional<meta::v1::Finding> FindingOf(const Comparison& comparison, int64_t
   finding.set_has_majority(comparison.has_majority());
   finding.set_found_at_ms(now_ms);
   return finding;
+}
+
+// It has no differing replica once all of them were rebuilt.
+repair::v1::RegionCheck CheckOf(const meta::v1::Finding& finding, const LeaderState& state) {
+  repair::v1::RegionCheck check;
+  const RegionPtr region = state.cluster.GetRegion(RegionId(finding.region_id()));
+  for (const metapb::Peer& peer : finding.differing()) {
+    if (region != nullptr && region->FindPeer(PeerId(peer.id())) != nullptr) {
+      *check.add_differing() = peer;
+    }
+  }
+  check.set_region_id(finding.region_id());
+  check.set_has_majority(finding.has_majority());
+  check.set_agreement(Comparison::DIFFERS);
+  check.set_checked_at_ms(finding.found_at_ms());
+  return check;
 }
 
 audit::v1::Entry DescribeLoss(const pdpb::RequestHeader& caller, const LeaderState& state,
@@ -179,7 +196,11 @@ void RepairApi::ReportCheck(const repair::v1::ReportCheckRequest& request,
   const std::optional<meta::v1::Finding> finding = FindingOf(comparison, clock_->WallMillis());
   const auto known = store_->reader().Finding(region.value());
   const bool is_known = known.ok() && known->has_value();
-  if (!finding.has_value() || (finding->differing().empty() && !is_known)) {
+  // All replicas were quarantined when this comparison began, and an operator has decided since.
+  const bool is_overruled = is_known && (*known)->has_majority() && !comparison.has_majority() &&
+                            !HasTrustedVoter(comparison.region()) &&
+                            !CheckOf(**known, *state).differing().empty();
+  if (!finding.has_value() || is_overruled || (finding->differing().empty() && !is_known)) {
     return std::move(done)(absl::OkStatus());
   }
   if (!finding->differing().empty())
@@ -203,23 +224,68 @@ void RepairApi::GetChecks(const repair::v1::GetChecksRequest& request,
     checks[region].set_agreement(entry.agreement);
   }
   for (const meta::v1::Finding& finding : *findings) {
-    const RegionId id(finding.region_id());
-    const RegionPtr region = state->cluster.GetRegion(id);
-    if (region == nullptr) continue;
-    for (const metapb::Peer& peer : finding.differing()) {
-      // Replicas that are no longer members were rebuilt.
-      if (region->FindPeer(PeerId(peer.id())) == nullptr) continue;
-      *checks[id].add_differing() = peer;
-      checks[id].set_has_majority(finding.has_majority());
-      checks[id].set_agreement(Comparison::DIFFERS);
-      checks[id].set_checked_at_ms(std::max(checks[id].checked_at_ms(), finding.found_at_ms()));
-    }
+    repair::v1::RegionCheck found = CheckOf(finding, *state);
+    if (found.differing().empty()) continue;
+    repair::v1::RegionCheck& check = checks[RegionId(finding.region_id())];
+    found.set_checked_at_ms(std::max(check.checked_at_ms(), found.checked_at_ms()));
+    check = std::move(found);
   }
   for (auto& [region, check] : checks) {
     check.set_region_id(region.value());
     *response->add_checks() = std::move(check);
   }
   std::move(done)(absl::OkStatus());
+}
+
+void RepairApi::GetFindings(const quarantine::v1::GetFindingsRequest& request,
+                            quarantine::v1::GetFindingsResponse* response, rpc::Done done) {
+  auto state = guard_->EnterWithRegions(request.header(), response->mutable_header(), done);
+  if (state == nullptr) return;
+  const auto findings = store_->reader().Findings();
+  if (!findings.ok()) return std::move(done)(findings.status());
+  for (const meta::v1::Finding& finding : *findings) {
+    repair::v1::RegionCheck check = CheckOf(finding, *state);
+    if (!check.differing().empty()) *response->add_findings() = std::move(check);
+  }
+  std::move(done)(absl::OkStatus());
+}
+
+void RepairApi::TrustReplica(const quarantine::v1::TrustReplicaRequest& request,
+                             quarantine::v1::TrustReplicaResponse* response, rpc::Done done) {
+  auto state = guard_->EnterWithRegions(request.header(), response->mutable_header(), done);
+  if (state == nullptr) return;
+  const RegionPtr region = state->cluster.GetRegion(RegionId(request.region_id()));
+  const metapb::Peer* const trusted =
+      region == nullptr ? nullptr : region->PeerOn(StoreId(request.store_id()));
+  const std::string subject = absl::StrCat("region ", request.region_id());
+  absl::Status status;
+  if (trusted == nullptr || trusted->role() != metapb::Voter) {
+    status =
+        absl::NotFoundError(absl::StrCat(subject, " has no voter on store ", request.store_id()));
+  } else if (!HasQuarantined(region->meta)) {
+    status = absl::FailedPreconditionError(absl::StrCat(
+        "no replica of ", subject, " is quarantined; `flotilla region check` compares them"));
+  } else if (IsQuarantined(*trusted) && HasTrustedVoter(region->meta)) {
+    status = absl::FailedPreconditionError(absl::StrCat(
+        "another replica of ", subject, " is known to be right, and this one is being rebuilt"));
+  }
+  if (!status.ok()) return FinishWithError(status, response->mutable_header(), std::move(done));
+  // The decision is in effect already.
+  if (HasTrustedVoter(region->meta)) return std::move(done)(absl::OkStatus());
+  meta::v1::Command command;
+  meta::v1::Finding& finding = *command.mutable_record_finding()->mutable_finding();
+  finding.set_region_id(request.region_id());
+  finding.set_has_majority(true);
+  finding.set_found_at_ms(clock_->WallMillis());
+  for (const metapb::Peer& peer : region->meta.peers()) {
+    if (&peer != trusted) *finding.add_differing() = peer;
+  }
+  *command.mutable_audit() =
+      AuditNote(request.header(), "trust replica of", subject)
+          .Add(absl::StrCat("replica on store ", request.store_id()), "quarantined", "trusted")
+          .Take();
+  ProposeThen(store_, state, std::move(command), response->mutable_header(), std::move(done),
+              [](const meta::v1::Result&) {});
 }
 
 }  // namespace flotilla::pd

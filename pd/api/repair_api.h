@@ -8,6 +8,7 @@
 #include <memory>
 #include <vector>
 
+#include "flotilla/quarantine.pb.h"
 #include "flotilla/recovery.pb.h"
 #include "flotilla/repair.pb.h"
 #include "pd/api/request_guard.h"
@@ -39,6 +40,11 @@ class RepairApi {
   // Regions that were checked, or whose replicas differ.
   void GetChecks(const repair::v1::GetChecksRequest& request,
                  repair::v1::GetChecksResponse* response, rpc::Done done);
+  void GetFindings(const quarantine::v1::GetFindingsRequest& request,
+                   quarantine::v1::GetFindingsResponse* response, rpc::Done done);
+  // Records a finding against all other replicas, which the region's leader then follows.
+  void TrustReplica(const quarantine::v1::TrustReplicaRequest& request,
+                    quarantine::v1::TrustReplicaResponse* response, rpc::Done done);
 
  private:
   // One after the other, from the last.

@@ -6,6 +6,8 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "common/base/bytes.h"
+#include "common/pdclient/quarantine.h"
 #include "pd/schedule/placement/region_fit.h"
 #include "pd/schedule/placement/store_choice.h"
 #include "pd/schedule/store_loss.h"
@@ -16,7 +18,8 @@ namespace {
 bool IsTrusted(const ClusterView& view, const RegionInfo& region, const RebuildRequest& request,
                const metapb::Peer& peer) {
   return StoreId(peer.store_id()) != request.store &&
-         !request.differing.contains(PeerId(peer.id())) && IsSound(view, region, peer);
+         !request.differing.contains(PeerId(peer.id())) && !IsQuarantined(peer) &&
+         IsSound(view, region, peer);
 }
 
 absl::Status CheckMayRebuild(const ClusterView& view, const RegionInfo& region,
@@ -35,8 +38,15 @@ absl::Status CheckMayRebuild(const ClusterView& view, const RegionInfo& region,
     return absl::FailedPreconditionError(
         absl::StrCat("region ", region.meta.id(), " is changing its members"));
   }
+  if (!HasTrustedVoter(region.meta)) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("no replica of region ", region.meta.id(),
+                     " is known to be right: choose one with `flotilla region repair ",
+                     region.meta.id(), " --trust STORE`"));
+  }
+  // The log of a quarantined replica is sound, and its data cannot spread.
   const auto is_out = [&](const metapb::Peer& other) {
-    return !IsTrusted(view, region, request, other);
+    return &other == peer || (!IsQuarantined(other) && !IsTrusted(view, region, request, other));
   };
   if (HasMajorityWithout(view, region, is_out)) return absl::OkStatus();
   return absl::FailedPreconditionError(absl::StrCat(
@@ -119,6 +129,20 @@ absl::StatusOr<Operator> PlanRebuild(const ScheduleView& view, const RegionInfo&
       MakeOperator(kRebuildReplica, OperatorKind::kReplica, region, std::move(steps), "asked for");
   op.priority = Priority::kUrgent;
   return op;
+}
+
+std::optional<Operator> CheckQuarantine(const ScheduleView& view, const RegionInfo& region,
+                                        std::string& blocker) {
+  for (const metapb::Peer& peer : region.meta.peers()) {
+    if (!IsQuarantined(peer)) continue;
+    absl::StatusOr<Operator> op = PlanRebuild(view, region, {StoreId(peer.store_id()), {}});
+    if (op.ok()) {
+      op->reason = absl::StrCat("the replica on store ", peer.store_id(), " differs");
+      return *std::move(op);
+    }
+    blocker = FromAbsl(op.status().message());
+  }
+  return std::nullopt;
 }
 
 }  // namespace flotilla::pd

@@ -1,11 +1,13 @@
-// Rebuilds a damaged replica on an administrator's command: from the others, which stay a majority
-// all the time.
+// Rebuilds a quarantined replica, or any on an administrator's command: from the others, which stay
+// a majority all the time.
 //
 // Pure: depends only on the view and the region.
 #ifndef FLOTILLA_PD_SCHEDULE_REPLICA_REBUILD_H_
 #define FLOTILLA_PD_SCHEDULE_REPLICA_REBUILD_H_
 
+#include <optional>
 #include <set>
+#include <string>
 
 #include "absl/status/statusor.h"
 #include "pd/schedule/operator.h"
@@ -29,6 +31,10 @@ struct RebuildRequest {
 // FailedPrecondition: the others are not a majority of healthy voters, or there is no room.
 absl::StatusOr<Operator> PlanRebuild(const ScheduleView& view, const RegionInfo& region,
                                      const RebuildRequest& request);
+
+// The rebuild of one of the region's quarantined replicas. If none can begin, `blocker` says why.
+std::optional<Operator> CheckQuarantine(const ScheduleView& view, const RegionInfo& region,
+                                        std::string& blocker);
 
 }  // namespace flotilla::pd
 

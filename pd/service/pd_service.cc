@@ -339,6 +339,10 @@ void PdService::BindOthers(rpc::MethodBinder& binder) {
   binder.Bind({"flotilla.repair.v1.Repair/ReportCheck", kStores}, &RepairApi::ReportCheck,
               &repairs_);
   binder.Bind({"flotilla.repair.v1.Repair/GetChecks", kAllRoles}, &RepairApi::GetChecks, &repairs_);
+  binder.Bind({"flotilla.quarantine.v1.Quarantine/GetFindings", kStores}, &RepairApi::GetFindings,
+              &repairs_);
+  binder.Bind({"flotilla.quarantine.v1.Quarantine/TrustReplica", kAdmins}, &RepairApi::TrustReplica,
+              &repairs_);
   binder.Bind({"etcdserverpb.Cluster/MemberList", kAllRoles | kUsers}, &MemberApi::MemberList,
               &members_);
 }

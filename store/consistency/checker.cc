@@ -5,87 +5,25 @@
 #include <set>
 #include <utility>
 
-#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_join.h"
-#include "common/base/key_text.h"
 #include "common/base/log.h"
+#include "common/base/release.h"
 #include "common/errors/region_error.h"
+#include "common/pdclient/quarantine.h"
 
 namespace flotilla::store {
 namespace {
 
-std::string StoresThat(const Comparison& comparison, ReplicaVerdict verdict) {
-  std::vector<uint64_t> stores;
-  for (const ComparedReplica& replica : comparison.replicas) {
-    if (replica.verdict == verdict) stores.push_back(replica.peer.store_id());
-  }
-  return absl::StrJoin(stores, ", ");
-}
-
-bool Any(const Comparison& comparison, ReplicaVerdict verdict) {
-  return std::any_of(comparison.replicas.begin(), comparison.replicas.end(),
-                     [verdict](const ComparedReplica& r) { return r.verdict == verdict; });
-}
-
 constexpr env::Duration kLookInterval = std::chrono::seconds(1);
+// For a region that serves nothing, because a replica that returns may decide the comparison.
+constexpr env::Duration kUndecidedInterval = std::chrono::seconds(30);
+// A replica is rebuilt in seconds, but an operator must still learn of its faulty machine.
+constexpr env::Duration kAlertTime = std::chrono::hours(1);
 constexpr uint64_t kCheckBackoffMs = 1000;
 // Requests and reports of other stores.
 constexpr size_t kMaxWaiting = 1024;
 
 }  // namespace
-
-Comparison Compare(const metapb::Region& region, Index at,
-                   const std::map<PeerId, HashReport>& reports) {
-  Comparison comparison{.region = region, .at = at, .replicas = {}};
-  std::map<uint64_t, int> holders;
-  int compared = 0;
-  for (const metapb::Peer& peer : region.peers()) {
-    ComparedReplica& replica = comparison.replicas.emplace_back();
-    replica.peer = peer;
-    const auto report = reports.find(PeerId(peer.id()));
-    if (report == reports.end() || !report->second.computed || report->second.at != at) continue;
-    replica.verdict = ReplicaVerdict::kDiffers;
-    replica.hash = report->second.hash;
-    replica.keys = report->second.keys;
-    ++holders[replica.hash];
-    ++compared;
-  }
-  const bool differs = holders.size() > 1;
-  for (ComparedReplica& replica : comparison.replicas) {
-    if (replica.verdict == ReplicaVerdict::kNotCompared) continue;
-    const bool is_majority = 2 * holders[replica.hash] > region.peers_size();
-    comparison.has_majority = comparison.has_majority || is_majority;
-    if (is_majority || !differs) replica.verdict = ReplicaVerdict::kAgrees;
-  }
-  comparison.agreement = differs                           ? Agreement::kDiffers
-                         : compared == region.peers_size() ? Agreement::kEqual
-                                                           : Agreement::kIncomplete;
-  return comparison;
-}
-
-std::string Describe(const Comparison& comparison) {
-  std::string text = absl::StrCat(
-      "region ", comparison.region.id(), " [", QuotedKey(comparison.region.start_key()), ", ",
-      QuotedKey(comparison.region.end_key()), ") at entry ", comparison.at.value(), ": ");
-  const std::string differ = StoresThat(comparison, ReplicaVerdict::kDiffers);
-  if (comparison.agreement == Agreement::kEqual) {
-    absl::StrAppend(&text, "all replicas match");
-  } else if (comparison.agreement == Agreement::kIncomplete) {
-    absl::StrAppend(&text, "no difference was seen");
-  } else if (comparison.has_majority) {
-    absl::StrAppend(&text, "the replica on store ", differ, " differs from those on stores ",
-                    StoresThat(comparison, ReplicaVerdict::kAgrees), ", which agree");
-  } else {
-    absl::StrAppend(&text, "the replicas on stores ", differ,
-                    " differ, and there is no majority that agrees");
-  }
-  if (Any(comparison, ReplicaVerdict::kNotCompared)) {
-    absl::StrAppend(&text, "; not compared: store ",
-                    StoresThat(comparison, ReplicaVerdict::kNotCompared));
-  }
-  return text;
-}
 
 struct ConsistencyChecker::Metrics {
   explicit Metrics(metrics::Registry* registry)
@@ -95,7 +33,8 @@ struct ConsistencyChecker::Metrics {
         failed(Counter(registry, "failed")),
         differing(
             registry->AddGauge("flotilla_consistency_differing_regions",
-                               "Regions whose replicas differed in this store's last comparison")),
+                               "Regions whose replicas differed in this store's last comparison. A "
+                               "rebuilt one counts for an hour")),
         last(registry->AddGauge("flotilla_consistency_last_check_timestamp_seconds",
                                 "Time of this store's last comparison of a region's replicas, in "
                                 "seconds since the Unix epoch")) {}
@@ -110,7 +49,8 @@ struct ConsistencyChecker::Metrics {
   metrics::Counter& failed;
   metrics::Gauge& differing;
   metrics::Gauge& last;
-  std::set<uint64_t> differing_regions;
+  // With the time of the comparison.
+  std::map<uint64_t, env::Instant> differing_regions;
 };
 
 struct ConsistencyChecker::Round {
@@ -185,6 +125,8 @@ bool ConsistencyChecker::RunOnce() {
     next_run_ = now + kLookInterval;
     LookAtRounds(now);
     BeginOwnIfDue(now);
+    ForgetRebuilt(now);
+    std::erase_if(unenforced_, [this](const auto& entry) { return !Enforce(entry.second); });
     for (const Comparison& comparison : std::exchange(untold_, {})) Tell(comparison);
   }
   return false;
@@ -274,6 +216,7 @@ void ConsistencyChecker::Conclude(Rounds::iterator it, absl::StatusOr<Comparison
 void ConsistencyChecker::Finish(std::unique_ptr<Round> round, absl::StatusOr<Comparison> outcome) {
   if (outcome.ok()) {
     Note(*outcome);
+    if (Enforce(*outcome)) unenforced_[outcome->region.id()] = *outcome;
     Tell(*outcome);
   } else {
     metrics_->failed.Increment();
@@ -297,11 +240,25 @@ void ConsistencyChecker::Note(const Comparison& comparison) {
       break;
     case Agreement::kDiffers:
       metrics_->differs.Increment();
-      metrics_->differing_regions.insert(comparison.region.id());
-      LOG_ERROR("{}. Rebuild the replica with `flotilla region repair`", Describe(comparison));
+      metrics_->differing_regions[comparison.region.id()] = parts_.clock->Now();
+      LOG_ERROR("{}", Describe(comparison));
       break;
   }
+  ForgetRebuilt(parts_.clock->Now());
+}
+
+void ConsistencyChecker::ForgetRebuilt(env::Instant now) {
+  std::erase_if(metrics_->differing_regions, [&](const auto& found) {
+    const RegionViewPtr view = parts_.index->Find(RegionId(found.first));
+    return MayQuarantine() && now - found.second >= kAlertTime &&
+           (view == nullptr || !view->region.has_quarantined());
+  });
   metrics_->differing.Set(static_cast<double>(metrics_->differing_regions.size()));
+}
+
+bool ConsistencyChecker::MayQuarantine() const {
+  return parts_.cluster_version != nullptr &&
+         parts_.cluster_version->Get() >= kNewestClusterVersion;
 }
 
 void ConsistencyChecker::Tell(const Comparison& comparison) {
@@ -320,11 +277,30 @@ void ConsistencyChecker::Handle(PublishEnded& event) {
   untold_.push_back(std::move(event.comparison));
 }
 
-bool ConsistencyChecker::WaitsForRemoved(const Round& round) const {
+bool ConsistencyChecker::Enforce(const Comparison& comparison) {
+  if (!MayQuarantine() || comparison.agreement == Agreement::kIncomplete) return false;
+  Difference difference{.stores = {}, .is_decided = comparison.has_majority};
+  for (const ComparedReplica& replica : comparison.replicas) {
+    if (replica.verdict == ReplicaVerdict::kDiffers) {
+      difference.stores.emplace(replica.peer.store_id());
+    }
+  }
+  const Region compared(comparison.region);
+  bool has_proposed = false;
+  for (const RegionViewPtr& view : parts_.index->Overlapping(compared.range())) {
+    // Equal replicas prove nothing about a range that was not compared, or about a later mark.
+    if (difference.stores.empty() && view->region.version() != compared.version()) continue;
+    has_proposed |= MaybeProposeQuarantine(*view, difference, *parts_.replicator, *parts_.clock);
+  }
+  return has_proposed;
+}
+
+bool ConsistencyChecker::IsOutdated(const Round& round) const {
   if (!round.region.has_value()) return false;
   const RegionViewPtr view = parts_.index->Find(round.region_id);
   // The retry reports that there is no such region.
   if (view == nullptr) return true;
+  if (HasTrustedVoter(view->region.meta()) != HasTrustedVoter(*round.region)) return true;
   std::set<uint64_t> present;
   for (const metapb::Peer& peer : view->region.meta().peers()) present.insert(peer.id());
   const auto& asked = round.region->peers();
@@ -344,7 +320,7 @@ void ConsistencyChecker::LookAtRounds(env::Instant now) {
       to_confirm.push_back(check_id);
     } else if (round->confirm_at.has_value()) {
       next_run_ = std::min(next_run_, *round->confirm_at);
-    } else if (WaitsForRemoved(*round)) {
+    } else if (IsOutdated(*round)) {
       to_repeat.push_back(check_id);
     }
   }
@@ -369,7 +345,7 @@ void ConsistencyChecker::LookAtRounds(env::Instant now) {
   for (const uint64_t check_id : to_repeat) {
     std::unique_ptr<Round> round = std::move(rounds_.find(check_id)->second);
     rounds_.erase(check_id);
-    LOG_INFO("region {}: a replica was removed before it was compared; asking the others again",
+    LOG_INFO("region {}: the replicas changed before they were compared; asking again",
              round->region_id);
     round->ForgetAnswers();
     Begin(std::move(round));
@@ -402,10 +378,13 @@ std::optional<RegionId> ConsistencyChecker::NextDue(env::Instant now) {
     const RegionId id = view->region.id();
     const auto known = due_.find(id);
     // Regions that it comes to lead are spread over the interval.
-    const env::Instant when =
+    env::Instant when =
         known != due_.end()
             ? known->second
             : now + std::chrono::duration_cast<env::Duration>(interval * random_.Fraction());
+    if (view->region.has_quarantined() && !HasTrustedVoter(view->region.meta())) {
+      when = std::min(when, now + kUndecidedInterval);
+    }
     due[id] = when;
     if (when <= now && (!next.has_value() || when < due[*next])) next = id;
   }

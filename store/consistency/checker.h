@@ -3,7 +3,7 @@
 //
 // One round: propose kComputeHash (see operation/hash.h), wait for every replica's report or the
 // end of the time, compare. A difference is reported only when a second round finds one too: a
-// range that is being destroyed past the log on one store after the other is no damage.
+// fault while hashing is no damage. Replicas that differ are quarantined (operation/quarantine.h).
 //
 // Thread: a stage of its own; what is public is thread-safe.
 #ifndef FLOTILLA_STORE_CONSISTENCY_CHECKER_H_
@@ -29,49 +29,15 @@
 #include "common/env/stage.h"
 #include "common/metrics/registry.h"
 #include "common/multiraft/proposal.h"
+#include "store/consistency/comparison.h"
+#include "store/format/cluster_version.h"
 #include "store/operation/hash.h"
+#include "store/operation/quarantine.h"
 #include "store/region/message_context.h"
 #include "store/region/region_index.h"
 #include "tikv/metapb.pb.h"
 
 namespace flotilla::store {
-
-// What follows from the hashes of a region's replicas. Pure.
-enum class Agreement {
-  kEqual,       // All replicas hold the same.
-  kIncomplete,  // No difference was seen, but some replica was not compared.
-  kDiffers,     // Some two do not.
-};
-
-enum class ReplicaVerdict {
-  kAgrees,       // With all that were compared, or with a majority.
-  kDiffers,      // From a majority that agrees; or there is no such majority.
-  kNotCompared,  // It did not answer, or had no time.
-};
-
-struct ComparedReplica {
-  metapb::Peer peer;
-  ReplicaVerdict verdict = ReplicaVerdict::kNotCompared;
-  uint64_t hash = 0;
-  uint64_t keys = 0;
-};
-
-struct Comparison {
-  metapb::Region region;
-  // The entry as of which they were compared.
-  Index at;
-  Agreement agreement = Agreement::kIncomplete;
-  // More than half of all replicas hold the same: the others are wrong.
-  bool has_majority = false;
-  std::vector<ComparedReplica> replicas;  // In the order of the region's peers.
-};
-
-// `reports` of other entries than `at` are left out.
-Comparison Compare(const metapb::Region& region, Index at,
-                   const std::map<PeerId, HashReport>& reports);
-
-// In words: "region 7 [a, b) at entry 12: the replica on store 3 differs from those on ...".
-std::string Describe(const Comparison& comparison);
 
 struct ConsistencyOptions {
   // Each region that is led here is checked about so often; 0: never.
@@ -80,6 +46,8 @@ struct ConsistencyOptions {
   Tunable<uint64_t> bytes_per_second = config::LiveStoreOptions().consistency_bytes_per_second;
   // The replicas' time to answer.
   Tunable<env::Duration> timeout = config::LiveStoreOptions().consistency_timeout;
+  // Where copies of quarantined replicas are kept.
+  std::string kept_dir = "quarantine";
   // Delay between the round that found a difference and the one that confirms it.
   env::Duration confirm_after = std::chrono::seconds(5);
 };
@@ -103,6 +71,8 @@ class ConsistencyChecker final : public env::Stage {
     multiraft::Replicator* replicator = nullptr;
     const env::Clock* clock = nullptr;
     metrics::Registry* metrics = nullptr;
+    // Null: no replica is quarantined.
+    const ClusterVersion* cluster_version = nullptr;
   };
   ConsistencyChecker(const ConsistencyOptions& options, const Parts& parts, env::Random random,
                      Publish publish);
@@ -157,9 +127,14 @@ class ConsistencyChecker final : public env::Stage {
   void Conclude(Rounds::iterator it, absl::StatusOr<Comparison> outcome);
   void Finish(std::unique_ptr<Round> round, absl::StatusOr<Comparison> outcome);
   void Note(const Comparison& comparison);
+  // Updates the gauge of regions that differ.
+  void ForgetRebuilt(env::Instant now);
+  bool MayQuarantine() const;
   void Tell(const Comparison& comparison);
-  // Is an answer missing that will never come?
-  bool WaitsForRemoved(const Round& round) const;
+  // False: the regions that this store leads in the compared range already show the outcome.
+  bool Enforce(const Comparison& comparison);
+  // Is an answer missing that will never come, or has a quarantine changed since the round began?
+  bool IsOutdated(const Round& round) const;
   // Rounds whose time is over, those that wait to be confirmed, and those to begin again.
   void LookAtRounds(env::Instant now);
   void BeginOwnIfDue(env::Instant now);
@@ -180,6 +155,8 @@ class ConsistencyChecker final : public env::Stage {
   std::map<RegionId, env::Instant> due_;
   bool own_runs_ = false;
   std::vector<Comparison> untold_;
+  // A merge or a split can refuse the proposal.
+  std::map<uint64_t, Comparison> unenforced_;
   env::Instant next_run_{};
 };
 

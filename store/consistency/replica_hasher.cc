@@ -90,12 +90,16 @@ void ReplicaHasher::Take(HashTask task) {
 void ReplicaHasher::TakeRequests() {
   inbox_.TakeAll(taken_);
   for (HashTask& task : taken_) {
-    if (task.view != nullptr) {
+    if (task.view != nullptr && task.command.reply_to != StoreId()) {
       waiting_.push_back(std::move(task));
       continue;
     }
-    metrics_->busy.Increment();
     answer_(task, {.check_id = task.command.check_id, .at = task.at});
+    if (task.view == nullptr) {
+      metrics_->busy.Increment();
+    } else {
+      reserved_.fetch_sub(1);
+    }
   }
   taken_.clear();
 }

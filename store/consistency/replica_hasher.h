@@ -26,7 +26,8 @@ class ReplicaHasher final : public PacedStage, public HashSink {
   static constexpr int kMaxTasks = 16;
   // At this rate, all tasks of full regions end within ConsistencyOptions::timeout.
   static constexpr uint64_t kMinBytesPerSecond = 8 << 20;
-  // Reports to the store that asked (task.command.reply_to). Called by the stage.
+  // Reports to the store that asked (task.command.reply_to). Called by the stage, also
+  // with a task that names no store, whose view is then not hashed.
   using Answer = absl::AnyInvocable<void(const HashTask& task, const HashReport& report) const>;
 
   // All must outlive the hasher.

@@ -82,11 +82,12 @@ ConsistencyService::ConsistencyService(const ConsistencyOptions& options, const 
                                        env::Random random, Send send)
     : store_id_(deps.checker.store_id),
       send_(std::move(send)),
+      kept_(deps.kept),
       checker_(options, deps.checker, random,
                [pd = deps.pd](const Comparison& comparison, ConsistencyChecker::Published done) {
                  pd->ReportCheck(ToProto(comparison), std::move(done));
                }),
-      hasher_(deps.engine, deps.background, options.bytes_per_second,
+      hasher_(deps.kept.engine, deps.background, options.bytes_per_second,
               [this](const HashTask& task, const HashReport& report) { Answer(task, report); }),
       api_(deps.cluster_id, &checker_, deps.checker.clock) {}
 
@@ -103,6 +104,7 @@ void ConsistencyService::Bind(rpc::MethodBinder& binder) {
 }
 
 void ConsistencyService::Answer(const HashTask& task, const HashReport& report) {
+  if (task.command.reply_to == StoreId()) return KeepReplica(kept_, task);
   if (task.command.reply_to == store_id_) {
     checker_.OnOwnReport(task, report);
     return;

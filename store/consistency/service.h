@@ -15,6 +15,7 @@
 #include "common/rpc/method_binder.h"
 #include "flotilla/repair.pb.h"
 #include "store/consistency/checker.h"
+#include "store/consistency/kept_replicas.h"
 #include "store/consistency/replica_hasher.h"
 
 namespace flotilla::store {
@@ -46,7 +47,7 @@ class ConsistencyService {
   struct Dependencies {
     ConsistencyChecker::Parts checker;
     ClusterId cluster_id;
-    const engine::KvEngine* engine = nullptr;
+    KeptReplicas kept;
     pdclient::PdClient* pd = nullptr;
     Background background;
   };
@@ -66,6 +67,7 @@ class ConsistencyService {
 
   const StoreId store_id_;
   const Send send_;
+  const KeptReplicas kept_;
   ConsistencyChecker checker_;
   ReplicaHasher hasher_;
   CheckApi api_;

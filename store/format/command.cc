@@ -48,7 +48,7 @@ absl::StatusOr<CommandHeader> TakeCommandHeader(std::string_view& command) {
   CommandHeader header;
   if (!TakeByte(command, kind) || !GetVarint64(command, header.version)) return Malformed("header");
   if (kind < static_cast<uint8_t>(CommandKind::kWrite) ||
-      kind > static_cast<uint8_t>(CommandKind::kRecordedWrite)) {
+      kind > static_cast<uint8_t>(CommandKind::kQuarantine)) {
     return Malformed("unknown kind");
   }
   header.kind = static_cast<CommandKind>(kind);

@@ -34,9 +34,10 @@ enum class CommandKind : uint8_t {
   kIngest = 11,
   kPurge = 12,
   kRecordLoss = 13,
-  // These two wait for cluster version 0.6.0.
+  // These wait for cluster version 0.6.0.
   kSwitchHistory = 14,
   kRecordedWrite = 15,
+  kQuarantine = 16,
 };
 
 struct CommandHeader {

@@ -27,7 +27,7 @@ namespace flotilla::store {
 
 struct ComputeHash {
   uint64_t check_id = 0;
-  // The store that gets the result.
+  // The store that gets the result. 0: the data are kept for diagnosis instead (quarantine.h).
   StoreId reply_to;
 };
 

@@ -47,6 +47,7 @@ absl::Status CheckPair(const Region& region, const Region& other) {
   if (!AreNeighbours(region.range(), other.range())) return unfit("they are not adjacent");
   if (region.InJointState() || other.InJointState()) return unfit("members are being changed");
   if (!backup::FencesAllowMerge(region.meta(), other.meta())) return unfit("a fence is in the way");
+  if (region.has_quarantined() || other.has_quarantined()) return unfit("replicas differ");
   if (!LiveTogether(region, other)) return unfit("their replicas are on different stores");
   if (!backup::HistoriesAllowMerge(region.meta(), other.meta()))
     return unfit("their history differs");

@@ -8,27 +8,22 @@
 #include "absl/strings/str_cat.h"
 #include "common/base/check.h"
 #include "common/base/log.h"
+#include "common/base/status_macros.h"
 #include "common/engine/read_attempt.h"
 #include "common/errors/region_error.h"
-#include "common/multiraft/transferee.h"
+#include "common/pdclient/quarantine.h"
 #include "store/format/command.h"
 #include "store/operation/conf_change.h"
 #include "store/operation/fence.h"
 #include "store/operation/merge.h"
+#include "store/operation/quarantine.h"
 #include "store/operation/split.h"
-#include "store/peer/member_finder.h"
+#include "store/peer/region_manager.h"
 #include "store/region/message_context.h"
 #include "store/region/region_storage.h"
 
 namespace flotilla::store {
 namespace {
-
-// Between heartbeats to PD while the region has fewer voters than it should: at first, and in the
-// long run.
-constexpr env::Duration kShortHeartbeatInterval = std::chrono::seconds(2);
-constexpr env::Duration kLongHeartbeatInterval = std::chrono::seconds(10);
-// How often a leader looks at its followers and its growth.
-constexpr env::Duration kInspectInterval = std::chrono::seconds(1);
 
 // Messages that reach peers which do not exist yet: votes, and heartbeats to those that hold
 // nothing beyond a new region's start.
@@ -77,6 +72,9 @@ void RegionPeer::OnStart(multiraft::PeerHandle* handle) {
 absl::Status RegionPeer::CheckProposal(const multiraft::Proposal& proposal) {
   if (view_ == nullptr) return errors::RegionNotInitialized(self_.region_id);
   const Region& region = view_->region;
+  // What a quarantined leader proposes may derive from its data.
+  if (region.has_quarantined() && !DecidesQuarantine(proposal.command)) [[unlikely]]
+    RETURN_IF_ERROR(CheckNotQuarantined(*view_));
   if (proposal.conf_change.has_value()) {
     return ChangeMembers(region, *proposal.conf_change).status();
   }
@@ -108,7 +106,7 @@ absl::Status RegionPeer::NotLeader(PeerId leader) const {
   return errors::NotLeader(self_.region_id, view_->region.FindPeer(leader));
 }
 
-bool RegionPeer::MayLead() const { return !env_.manager->is_leaving(); }
+bool RegionPeer::MayLead() const { return !env_.manager->is_leaving() && !MustYield(); }
 
 // --- Messages -----------------------------------------------------------------------------------
 
@@ -167,6 +165,9 @@ bool RegionPeer::AddressMessage(net::Envelope& envelope) {
 // --- Snapshots ----------------------------------------------------------------------------------
 
 absl::StatusOr<raft::Snapshot> RegionPeer::SnapshotFor(PeerId, Index min_index) {
+  if (view_ != nullptr && IsQuarantined(view_->self)) {
+    return absl::UnavailableError("the replica is quarantined");
+  }
   return snapshots_.ToSend(min_index);
 }
 
@@ -395,100 +396,6 @@ void RegionPeer::OnStop() {
   published_->ready_term = 0;
   // A destroyed peer keeps its range until its data are deleted.
   if (!destroying_) snapshots_.OnStop();
-}
-
-// --- By the clock -------------------------------------------------------------------------------
-
-bool RegionPeer::MayHibernate() const {
-  return view_ != nullptr && !destroying_ && !snapshots_.any() && !view_->region.merge().any() &&
-         env_.room->AllHaveRoom();
-}
-
-void RegionPeer::OnTick() {
-  if (destroying_) return;
-  published_->ShowLog(handle_->node().commit(), handle_->applied());
-  // Raft hands over a snapshot that it has accepted only at the end of the round, after this tick.
-  const raft::RawNode& node = handle_->node();
-  if (!node.HasReady() || node.commit() <= handle_->applied()) snapshots_.DropUntaken();
-  AdvanceMerge();
-  if (destroying_) return;
-  const env::Instant now = now_ = env_.clock->Now();
-  // During hibernation store-level heartbeats show that the leader is alive.
-  if (leads() || handle_->hibernated()) SawLeader(now);
-  if (handle_->hibernated()) followers_.AllHeard(now);
-  if (now >= next_inspection_) {
-    next_inspection_ = now + kInspectInterval;
-    if (!leads()) {
-      load_.Reset(published_->traffic);
-      AskForMembership(now);
-    } else if (view_ != nullptr) {
-      // Its log may hold a snapshot, and it may lead, before the snapshot is installed.
-      InspectFollowers(now);
-      CheckGrowth();
-      if (env_.load != nullptr && load_.Inspect(view_, now, *env_.load)) SendReport();
-    }
-  }
-  if (!leads() || now < report_.next) return;
-  const auto longest = std::min(kLongHeartbeatInterval, *env_.config.heartbeat_interval);
-  if (report_.interval < longest) report_.interval = std::min(2 * report_.interval, longest);
-  SendReport(/*is_routine=*/report_.interval > kLongHeartbeatInterval);
-}
-
-void RegionPeer::InspectFollowers(env::Instant now) {
-  if (view_->region.meta().peers_size() == 1) return;
-  // Hibernated followers have the whole log.
-  if (handle_->hibernated() && followers_.AllWell()) return;
-  if (followers_.Update(handle_->node().Status(), now)) Report();
-}
-
-void RegionPeer::CheckGrowth() {
-  growth_.SetLimits({*env_.config.check_after_bytes, *env_.config.check_after_keys});
-  if (growth_.ShouldMeasure(*published_)) env_.split_checker->Check(view_);
-  if (growth_.IsNews(published_->approximate_bytes.load())) Report();
-}
-
-void RegionPeer::AskForMembership(env::Instant now) {
-  if (now - leaderless_.since < env_.config.leader_missing_timeout) return;
-  leaderless_.since = now;
-  std::map<PeerId, StoreId> others = learnt_stores_;
-  if (view_ != nullptr) {
-    for (const metapb::Peer& peer : view_->region.meta().peers()) {
-      if (peer.id() != self_.peer_id.value()) others[PeerId(peer.id())] = StoreId(peer.store_id());
-    }
-  }
-  for (const auto& [peer, store] : others) {
-    env_.manager->SendToStore(AskWhetherMember(self_, peer, store));
-  }
-  // The known members may all have been removed too, so also ask PD.
-  if (std::exchange(leaderless_.has_asked, true)) env_.members->Ask(self_);
-}
-
-void RegionPeer::SawLeader(env::Instant now) { leaderless_ = {.since = now}; }
-
-void RegionPeer::Report() {
-  if (!leads() || view_ == nullptr) return;
-  report_.interval =
-      IsUnderReplicated(view_->region) ? kShortHeartbeatInterval : *env_.config.heartbeat_interval;
-  SendReport();
-}
-
-void RegionPeer::SendReport(bool is_routine) {
-  if (view_ == nullptr || destroying_) return;
-  const env::Instant now = env_.clock->Now();
-  report_.next = now + report_.interval;
-  followers_.Update(handle_->node().Status(), now);
-  growth_.OnReported(published_->approximate_bytes.load());
-  // With the term in which it became the leader: the node may have learned of a later one
-  // meanwhile.
-  auto report = MakeReport(*view_, term_, followers_, *env_.clock, report_.traffic);
-  if (is_routine) return env_.pd->SendRoutineHeartbeat(std::move(report));
-  env_.pd->SendRegionHeartbeat(std::move(report));
-}
-
-void RegionPeer::TransferAway(size_t attempt) {
-  if (!leads() || destroying_ || handle_->node().lead_transferee() != PeerId()) return;
-  const std::optional<PeerId> target = multiraft::BestTransferee(handle_->node().Status(), attempt);
-  if (target.has_value()) handle_->TransferLeadership(*target);
 }
 
 }  // namespace flotilla::store

@@ -18,6 +18,7 @@
 #include "common/env/clock.h"
 #include "common/multiraft/peer_delegate.h"
 #include "common/pdclient/pd_client.h"
+#include "common/pdclient/quarantine.h"
 #include "store/operation/conf_change.h"
 #include "store/operation/merge.h"
 #include "store/peer/merge_driver.h"
@@ -117,6 +118,11 @@ class RegionPeer final : public multiraft::PeerDelegate {
   // A split that the log has yet to replay may have made a child before the crash, which has voted
   // and acknowledged entries. Only the replay restores its state, so this peer must stay till then.
   bool is_replaying() const { return handle_->applied() < replay_end_; }
+  // This replica is quarantined, and another one can serve.
+  bool MustYield() const {
+    return view_ != nullptr && view_->region.has_quarantined() && IsQuarantined(view_->self) &&
+           HasTrustedVoter(view_->region.meta());
+  }
   void Publish(Region region);
   void OnAppliedLate(const multiraft::AppliedEffect& effect);
   void OnMembersChanged(const ConfChangeEffect& change);

@@ -13,6 +13,7 @@
 #include "store/operation/ingest.h"
 #include "store/operation/merge.h"
 #include "store/operation/purge.h"
+#include "store/operation/quarantine.h"
 #include "store/operation/recorded_write.h"
 #include "store/operation/remove_expired.h"
 #include "store/operation/split.h"
@@ -123,6 +124,8 @@ multiraft::CommandResult RegionStateMachine::Execute(multiraft::ApplyContext& co
     }
     case CommandKind::kSwitchHistory:
       return ApplySwitchHistory(context, self_.peer_id, command, *region_, *published_);
+    case CommandKind::kQuarantine:
+      return ApplyQuarantine(context, *engine_, command, self_, *region_, *published_, hashes_);
     case CommandKind::kRecordedWrite:
       return ApplyRecordedWrite(context, *engine_, command, *published_, safe_points_);
     case CommandKind::kErase:

@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "common/backup/fence.h"
 #include "common/errors/region_error.h"
+#include "common/pdclient/quarantine.h"
 
 namespace flotilla::store {
 
@@ -13,6 +14,7 @@ Region::Region(metapb::Region meta, MergeState merge)
     : id_(meta.id()),
       epoch_(EpochOf(meta)),
       is_fenced_(backup::IsFenced(meta)),
+      has_quarantined_(HasQuarantined(meta)),
       history_(backup::HistoryOf(meta)),
       meta_(std::move(meta)),
       merge_(std::move(merge)),

@@ -66,6 +66,8 @@ class Region {
   const MergeState& merge() const { return merge_; }
   // It is being restored, or is a standby (store/operation/fence.h).
   bool is_fenced() const { return is_fenced_; }
+  // Some replica is known to differ (store/operation/quarantine.h).
+  bool has_quarantined() const { return has_quarantined_; }
   const backup::HistoryState& history() const { return history_; }
   bool MergesInto(RegionId target) const {
     return merge_.IsSource() && merge_.other_id() == target;
@@ -117,6 +119,7 @@ class Region {
   RegionId id_;
   net::Epoch epoch_;
   bool is_fenced_;
+  bool has_quarantined_;
   backup::HistoryState history_;
   absl::InlinedVector<std::pair<PeerId, StoreId>, 3> stores_;
   metapb::Region meta_;

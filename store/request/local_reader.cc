@@ -11,6 +11,7 @@
 #include "common/errors/errors.h"
 #include "common/errors/region_error.h"
 #include "store/format/command.h"
+#include "store/operation/quarantine.h"
 #include "tikv/errorpb.pb.h"
 
 namespace flotilla::store {
@@ -79,6 +80,8 @@ absl::StatusOr<RegionViewPtr> LocalReader::Admit(const kvrpcpb::Context& context
   }
   const uint64_t version = context.region_epoch().version();
   if (version == view->region.version()) [[likely]] {
+    if (view->region.has_quarantined()) [[unlikely]]
+      RETURN_IF_ERROR(CheckNotQuarantined(*view));
     const std::string& source = context.request_source();
     if (access != Access::kAny &&
         (view->region.is_fenced() || source.starts_with(backup::kMirrorSource))) [[unlikely]] {

@@ -37,7 +37,8 @@ class LocalReader {
               const env::Clock* clock);
 
   // The region that the request is for, if the request fits it: StoreNotMatch, RegionNotFound,
-  // MismatchPeerId, StaleCommand, EpochNotMatch, FlashbackInProgress, Standby otherwise.
+  // MismatchPeerId, StaleCommand, EpochNotMatch, FlashbackInProgress, Standby otherwise, or the
+  // error of a quarantined replica.
   absl::StatusOr<RegionViewPtr> Admit(const kvrpcpb::Context& context, Access access) const;
   // How long the request's client waits, and when that is over.
   static env::Duration TimeOf(const kvrpcpb::Context& context);
@@ -65,7 +66,7 @@ class LocalReader {
   // None: the lease does not hold, or the region has changed.
   std::optional<ReadPermit> PermitByLease(const RegionViewPtr& view) const {
     const uint64_t generation = view->peer->generation.load();
-    if (!UseLease(*view)) return std::nullopt;
+    if (view->region.has_quarantined() || !UseLease(*view)) return std::nullopt;
     return ReadPermit{view, generation};
   }
   // For the data as they are, however old. REQUIRES: the request was admitted.

@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "client/sdk/key_codec.h"
 #include "common/engine/rocks_kv_engine.h"
 #include "common/engine/rocks_options.h"
@@ -207,24 +208,11 @@ TEST_F(DamageTest, AReplicaThatDiffersIsFoundAndMadeAnew) {
   const CommandResult check = cluster_.Run({"region", "check", "--all"});
   EXPECT_EQ(check.code, 1) << check.output;
   EXPECT_THAT(check.output, HasSubstr("differs"));
-  const CommandResult status = cluster_.Run({"status"});
-  EXPECT_EQ(status.code, 7) << status.output;
-  EXPECT_THAT(status.output, HasSubstr("the replica on store " + std::to_string(store) +
-                                       " does not hold what the majority holds"));
-  const toolkit::Json list = cluster_.RunJson({"region", "list", "--all"});
-  ASSERT_TRUE(list.contains("regions"));
-  for (const toolkit::Json& region : list.at("regions")) {
-    bool differs = false;
-    for (const toolkit::Json& peer : region.at("peers")) {
-      differs = differs || peer.at("differs").get<bool>();
-    }
-    if (!differs) continue;
-    const CommandResult repair =
-        cluster_.Run({"region", "repair", std::to_string(region.at("id").get<int64_t>()), "--store",
-                      std::to_string(store), "--yes", "--wait", "120"});
-    EXPECT_EQ(repair.code, 0) << repair.output;
-  }
-  EXPECT_TRUE(cluster_.AwaitHealthy(seconds(30))) << cluster_.Run({"status"}).output;
+  EXPECT_THAT(check.output, HasSubstr(" " + std::to_string(store)));
+  EXPECT_TRUE(Await(seconds(30), [&] {
+    return absl::StrContains(LogText(), "kept a copy of the quarantined replica");
+  })) << LogText();
+  EXPECT_TRUE(cluster_.AwaitHealthy(seconds(120))) << cluster_.Run({"status"}).output;
   const CommandResult again = cluster_.Run({"region", "check", "--all"});
   EXPECT_EQ(again.code, 0) << again.output;
   ExpectAllDataFromTheOthers();

@@ -319,6 +319,11 @@ void DrawDetours(env::Random random, Plan& plan) {
   if (random.Chance(0.3)) plan.faults.push_back({"cut-clients", 2});
 }
 
+// Replicas are taken for ones that differ, and are rebuilt amid the other faults.
+void DrawQuarantines(env::Random random, Plan& plan) {
+  if (random.Chance(0.15)) plan.faults.push_back({"quarantine", 2});
+}
+
 // The product's default options, as far as a simulation can run with them.
 Plan Defaults(uint64_t seed) {
   Plan plan;
@@ -398,6 +403,7 @@ Plan Plan::Draw(uint64_t seed, Profile profile) {
     DrawUsers(random.Fork("users"), plan);
     DrawWriteQueue(random.Fork("write queue"), plan);
     DrawDetours(random.Fork("detours"), plan);
+    DrawQuarantines(random.Fork("quarantines"), plan);
   }
   return plan;
 }

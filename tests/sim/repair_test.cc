@@ -10,6 +10,8 @@
 
 #include "common/base/check.h"
 #include "common/base/log.h"
+#include "common/pdclient/quarantine.h"
+#include "flotilla/quarantine.pb.h"
 #include "tests/sim/check/settled.h"
 #include "tests/sim/cluster.h"
 
@@ -89,14 +91,65 @@ class RepairTest : public ::testing::Test {
     return {};
   }
   // One key of the region is gone, on one store.
-  void LoseAKey(StoreId store) {
+  void LoseAKey(StoreId store, int keys = 1) {
     engine::MemoryKvEngine& engine = cluster_.StoreOf(store)->disk().engine;
     const auto it = engine.NewIterator(engine::ColumnFamily::kDefault);
     it->SeekToFirst();
-    ASSERT_TRUE(it->Valid());
     const auto batch = engine.NewBatch();
-    batch->Delete(engine::ColumnFamily::kDefault, it->key());
+    for (int i = 0; i < keys; ++i, it->Next()) {
+      ASSERT_TRUE(it->Valid());
+      batch->Delete(engine::ColumnFamily::kDefault, it->key());
+    }
     CHECK_OK(engine.Write(*batch));
+  }
+  // The first key that LoseAKey takes.
+  absl::Status Read() {
+    using Value = absl::StatusOr<std::optional<std::string>>;
+    const auto value = Await<Value>(
+        [&](auto done) { cluster_.clients().front()->raw().GetAsync("k0", {}, std::move(done)); });
+    if (value.ok() && *value != "v") ADD_FAILURE() << "a replica that differs has served a read";
+    return value.status();
+  }
+  absl::Status Trust(RegionId region, uint64_t store) {
+    using Response = quarantine::v1::TrustReplicaResponse;
+    quarantine::v1::TrustReplicaRequest request;
+    request.set_region_id(region.value());
+    request.set_store_id(store);
+    return Await<absl::StatusOr<Response>>([&](auto done) {
+             pd().CallMethod<decltype(request), Response>(
+                 "flotilla.quarantine.v1.Quarantine/TrustReplica", request, std::move(done));
+           })
+        .status();
+  }
+  void ExpectRebuilt(uint64_t peer) {
+    ASSERT_TRUE(AwaitPeerGone(peer));
+    ASSERT_TRUE(cluster_.world().RunUntil(
+        [&] { return HasThreeVoters() && !cluster_.Led().front()->region.has_quarantined(); },
+        minutes(5)));
+    ASSERT_TRUE(Settles());
+    EXPECT_TRUE(Read().ok());
+    const auto again = Check();
+    ASSERT_TRUE(again.ok()) << again.status();
+    EXPECT_EQ(again->agreement, store::Agreement::kEqual) << Describe(*again);
+    CheckReplicas(cluster_);
+    EXPECT_TRUE(cluster_.violations().empty());
+  }
+  static bool AdmitsReplicaRead(StoreNode& node, RegionId region) {
+    const store::RegionViewPtr view = node.core().index().Find(region);
+    if (view == nullptr) return false;
+    kvrpcpb::Context context;
+    context.set_region_id(region.value());
+    *context.mutable_peer() = view->self;
+    *context.mutable_region_epoch() = view->region.meta().region_epoch();
+    context.set_replica_read(true);
+    const store::LocalReader reader(node.id(), &node.core().index(), nullptr, nullptr);
+    return reader.Admit(context, store::Access::kRead).ok();
+  }
+  void KillPd() {
+    for (auto& node : cluster_.pd()) node->Kill();
+  }
+  void StartPd() {
+    for (auto& node : cluster_.pd()) cluster_.StartPd(*node);
   }
   bool AwaitPeerGone(uint64_t peer) {
     return cluster_.world().RunUntil(
@@ -137,62 +190,120 @@ TEST_F(RepairTest, SoundReplicasAreEqual) {
   EXPECT_TRUE(checks[0].differing().empty());
 }
 
-TEST_F(RepairTest, AFollowerThatDiffersIsFoundAndMadeAnew) {
+TEST_F(RepairTest, AFollowerThatDiffersIsRebuiltAndItsDataAreKept) {
   const metapb::Peer victim = Follower();
   LoseAKey(StoreId(victim.store_id()));
   const auto comparison = Check();
   ASSERT_TRUE(comparison.ok()) << comparison.status();
   EXPECT_EQ(comparison->agreement, store::Agreement::kDiffers) << Describe(*comparison);
   EXPECT_TRUE(comparison->has_majority);
-  cluster_.world().RunFor(seconds(5));
-  auto checks = KnownChecks();
-  ASSERT_EQ(checks.size(), 1u);
-  ASSERT_EQ(checks[0].differing_size(), 1);
-  EXPECT_EQ(checks[0].differing(0).id(), victim.id());
+  ExpectRebuilt(victim.id());
+  for (const auto& check : KnownChecks()) EXPECT_TRUE(check.differing().empty());
+  for (auto& node : cluster_.stores()) {
+    const auto copies = node->disk().files.List("quarantine");
+    ASSERT_EQ(copies.ok() ? copies->size() : 0, node->id().value() == victim.store_id() ? 1u : 0u);
+    if (!copies.ok()) continue;
+    EXPECT_FALSE(node->disk().files.List("quarantine/" + copies->front()).value().empty());
+  }
+}
 
-  // It outlives the leader of PD.
-  PdNode* const leader = cluster_.PdLeader();
-  leader->Kill();
-  ASSERT_TRUE(
-      cluster_.world().RunUntil([&] { return cluster_.PdLeader() != nullptr; }, minutes(1)));
-  cluster_.StartPd(*leader);
+TEST_F(RepairTest, ALeaderThatDiffersStopsServingAlsoWithoutPdAndAfterARestart) {
+  const store::RegionViewPtr leader = cluster_.Led().front();
+  StoreNode& node = *cluster_.StoreOf(StoreId(leader->self.store_id()));
+  EXPECT_TRUE(AdmitsReplicaRead(node, leader->region.id()));
+  LoseAKey(node.id());
+  KillPd();
+  ASSERT_TRUE(Check().ok());
+  cluster_.world().RunFor(seconds(2));
+  ASSERT_EQ(cluster_.Led().size(), 1u);
+  EXPECT_NE(cluster_.Led().front()->self.id(), leader->self.id());
+  EXPECT_TRUE(Read().ok());
+  EXPECT_TRUE(Put("k1", "w").ok());
+  EXPECT_FALSE(AdmitsReplicaRead(node, leader->region.id()));
+  node.Kill(testing::CrashMoment::kBetweenSteps);
+  StartPd();
+  ASSERT_TRUE(cluster_.StartStore(node).ok());
+  cluster_.world().RunFor(seconds(1));
+  EXPECT_FALSE(AdmitsReplicaRead(node, leader->region.id()));
+  ExpectRebuilt(leader->self.id());
+}
+
+TEST_F(RepairTest, TheChildrenOfASplitBetweenTheComparisonsAreRebuiltToo) {
+  const store::RegionViewPtr leader = cluster_.Led().front();
+  const StoreId victim(Follower().store_id());
+  LoseAKey(victim);
+  cluster_.StoreOf(StoreId(leader->self.store_id()))
+      ->core()
+      .checker()
+      .Check(leader->region.id(), env::Instant::max(), [](auto) {});
+  cluster_.world().RunFor(seconds(1));
+  const auto keys =
+      cluster_.StoreOf(victim)->disk().engine.NewIterator(engine::ColumnFamily::kDefault);
+  keys->SeekToLast();
+  pd().SplitRegions({std::string(keys->key())}, [](const auto&) {});
+  ASSERT_TRUE(cluster_.world().RunUntil([&] { return cluster_.Led().size() == 2; }, seconds(3)));
+  cluster_.world().RunFor(minutes(2));
   ASSERT_TRUE(Settles());
-  cluster_.world().RunFor(seconds(25));
-  checks = KnownChecks();
-  ASSERT_EQ(checks.size(), 1u);
-  EXPECT_EQ(checks[0].differing_size(), 1);
-
-  const auto begun = Rebuild(RegionId(comparison->region.id()), StoreId(victim.store_id()));
-  ASSERT_TRUE(begun.ok()) << begun.status();
-  EXPECT_EQ(begun->old_peer_id(), victim.id());
-  ASSERT_TRUE(AwaitPeerGone(victim.id()));
-  checks = KnownChecks();
-  EXPECT_TRUE(checks.empty() || checks[0].differing().empty());
-  const auto again = Check();
-  ASSERT_TRUE(again.ok()) << again.status();
-  EXPECT_EQ(again->agreement, store::Agreement::kEqual) << Describe(*again);
   CheckReplicas(cluster_);
   EXPECT_TRUE(cluster_.violations().empty());
 }
 
-TEST_F(RepairTest, ALeaderThatDiffersHandsOnAndIsMadeAnew) {
+TEST_F(RepairTest, AFindingThatOnlyPdHasIsEnforced) {
+  const metapb::Peer victim = Follower();
+  LoseAKey(StoreId(victim.store_id()));
+  repair::v1::Comparison comparison;
+  *comparison.mutable_region() = cluster_.Led().front()->region.meta();
+  comparison.set_agreement(comparison.DIFFERS);
+  comparison.set_has_majority(true);
+  *comparison.add_replicas()->mutable_peer() = victim;
+  comparison.mutable_replicas(0)->set_verdict(comparison.DISAGREES);
+  ASSERT_TRUE(
+      Await<absl::Status>([&](auto done) { pd().ReportCheck(comparison, std::move(done)); }).ok());
+  ExpectRebuilt(victim.id());
+}
+
+TEST_F(RepairTest, WithoutAMajorityNothingIsServedUntilAnOperatorChooses) {
+  const metapb::Region region = cluster_.Led().front()->region.meta();
+  const RegionId id(region.id());
+  const metapb::Peer right = Follower();
+  EXPECT_THAT(std::string(Trust(id, right.store_id()).message()), HasSubstr("is quarantined"));
+  int lost = 0;
+  uint64_t wrong = 0;
+  for (const metapb::Peer& peer : region.peers()) {
+    if (peer.id() == right.id()) continue;
+    LoseAKey(StoreId(peer.store_id()), ++lost);
+    wrong = peer.id();
+  }
+  ASSERT_FALSE(Check().value().has_majority);
+  cluster_.world().RunFor(minutes(2));
+  EXPECT_THAT(std::string(Read().message()), HasSubstr("no majority agrees"));
+  EXPECT_FALSE(Put("k1", "w").ok());
+  EXPECT_THAT(std::string(Rebuild(id, StoreId(right.store_id())).status().message()),
+              HasSubstr("--trust"));
+
+  ASSERT_TRUE(Trust(id, right.store_id()).ok());
+  ExpectRebuilt(wrong);
+  EXPECT_NE(cluster_.Led().front()->region.FindPeer(PeerId(right.id())), nullptr);
+}
+
+TEST_F(RepairTest, AReplicaThatReturnsDecidesBetweenTwoThatDiffer) {
   const store::RegionViewPtr leader = cluster_.Led().front();
-  const StoreId store(leader->self.store_id());
-  LoseAKey(store);
-  const auto comparison = Check();
-  ASSERT_TRUE(comparison.ok()) << comparison.status();
-  EXPECT_EQ(comparison->agreement, store::Agreement::kDiffers) << Describe(*comparison);
-  cluster_.world().RunFor(seconds(5));
-  const auto begun = Rebuild(leader->region.id(), store);
-  ASSERT_TRUE(begun.ok()) << begun.status();
-  EXPECT_THAT(begun->steps(0), HasSubstr("transfer leader"));
-  EXPECT_TRUE(absl::IsAlreadyExists(Rebuild(leader->region.id(), store).status()));
-  ASSERT_TRUE(AwaitPeerGone(leader->self.id()));
-  const auto again = Check();
-  ASSERT_TRUE(again.ok()) << again.status();
-  EXPECT_EQ(again->agreement, store::Agreement::kEqual) << Describe(*again);
-  CheckReplicas(cluster_);
-  EXPECT_TRUE(cluster_.violations().empty());
+  StoreNode& absent = *cluster_.StoreOf(StoreId(Follower().store_id()));
+  absent.Kill(testing::CrashMoment::kBetweenSteps);
+  LoseAKey(StoreId(leader->self.store_id()));
+  std::optional<bool> has_majority;
+  cluster_.StoreOf(StoreId(leader->self.store_id()))
+      ->core()
+      .checker()
+      .Check(leader->region.id(), env::Instant::max(),
+             [&](const auto& outcome) { has_majority = outcome.value().has_majority; });
+  ASSERT_TRUE(cluster_.world().RunUntil([&] { return has_majority.has_value(); }, minutes(29)));
+  EXPECT_EQ(has_majority, false);
+  cluster_.world().RunFor(seconds(1));
+  EXPECT_FALSE(Read().ok());
+
+  ASSERT_TRUE(cluster_.StartStore(absent).ok());
+  ExpectRebuilt(leader->self.id());
 }
 
 TEST_F(RepairTest, WithoutAnotherStoreItIsMadeAnewWhereItWas) {

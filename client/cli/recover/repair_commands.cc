@@ -20,11 +20,14 @@
 #include "client/cli/admin/store_argument.h"
 #include "client/cli/command.h"
 #include "client/cli/option_values.h"
+#include "client/sdk/pd_call.h"
 #include "client/sdk/region_change.h"
 #include "client/toolkit/table.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 #include "common/http/workers.h"
+#include "common/pdclient/quarantine.h"
+#include "flotilla/quarantine.pb.h"
 
 namespace flotilla::cli {
 namespace {
@@ -284,16 +287,24 @@ class CheckCommand final : public ResultCommand {
 class RepairCommand final : public ResultCommand {
   void Declare(CLI::App& app) override {
     app.add_option("id", id_, "Region id")->required();
-    AddStoreOption(app, "--store", store_name_, "Store of the replica to rebuild")->required();
+    CLI::Option* const store =
+        AddStoreOption(app, "--store", store_name_, "Store of the replica to rebuild");
+    AddStoreOption(app, "--trust", trusted_name_,
+                   "If no majority agrees: store of the replica from which all others are rebuilt")
+        ->excludes(store);
     app.add_flag("--yes", yes_, "Do not ask");
     patience_.Declare(app);
   }
 
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     const Console& console = context.console;
+    const bool trusts = !trusted_name_.empty();
+    if (!trusts && store_name_.empty())
+      return Misuse("region repair: --store or --trust is required");
     ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
-    ASSIGN_OR_RETURN(store_, FindStoreId(*admin, store_name_));
+    ASSIGN_OR_RETURN(store_, FindStoreId(*admin, trusts ? trusted_name_ : store_name_));
     ASSIGN_OR_RETURN(const pdpb::Region region, admin->RegionById(RegionId(id_)));
+    if (trusts) return Trust(context, *admin, region);
     RETURN_IF_ERROR(Confirm(
         console, yes_,
         fmt::format(
@@ -308,6 +319,30 @@ class RepairCommand final : public ResultCommand {
     return Result{{{"region", id_}, {"store", store_}, {"done", waits}, {"steps", begun.steps()}},
                   fmt::format("the replica of region {} on store {} {}\n", id_, store_,
                               waits ? "was rebuilt" : "is being rebuilt")};
+  }
+
+  absl::StatusOr<Result> Trust(CommandContext& context, client::Admin& admin,
+                               const pdpb::Region& before) const {
+    RETURN_IF_ERROR(Confirm(
+        context.console, yes_,
+        fmt::format("All other replicas of region {} will be rebuilt from the one on store {}.",
+                    id_, store_)));
+    quarantine::v1::TrustReplicaRequest request;
+    request.set_region_id(id_);
+    request.set_store_id(store_);
+    RETURN_IF_ERROR(client::CallPd<quarantine::v1::TrustReplicaResponse>(
+                        &admin.pd(), "flotilla.quarantine.v1.Quarantine/TrustReplica", request)
+                        .status());
+    const bool waits = !patience_.is_none();
+    const auto is_done = [&]() -> absl::StatusOr<bool> {
+      ASSIGN_OR_RETURN(const pdpb::Region now, admin.RegionById(RegionId(id_)));
+      return !HasQuarantined(now.region()) && IsDone(now, before, /*old_peer=*/0);
+    };
+    const std::string replicas = fmt::format("the other replicas of region {}", id_);
+    if (waits) RETURN_IF_ERROR(patience_.Await(context, replicas + " are not rebuilt", is_done));
+    return Result{{{"region", id_}, {"trusted_store", store_}, {"done", waits}},
+                  fmt::format("{} {} from store {}\n", replicas,
+                              waits ? "were rebuilt" : "are being rebuilt", store_)};
   }
 
   static auto Voters(const pdpb::Region& region) {
@@ -350,6 +385,7 @@ class RepairCommand final : public ResultCommand {
 
   uint64_t id_ = 0;
   std::string store_name_;
+  std::string trusted_name_;
   uint64_t store_ = 0;
   bool yes_ = false;
   Patience patience_{600};

@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/pdclient/quarantine.h"
 #include "pd/schedule/placement/store_filter.h"
+#include "pd/schedule/replica_rebuild.h"
 
 namespace flotilla::pd {
 namespace {
@@ -20,6 +22,7 @@ bool CanReplaceReplica(const ScheduleView& view, const RegionInfo& region) {
 }
 
 std::optional<Operator> LookForSplit(const CheckView& view, const RegionInfo& region, Postponed*) {
+  if (HasQuarantined(region.meta)) return std::nullopt;
   for (const SplitBoundaries* keys :
        {&view.view.borders, &view.view.directives.rules.borders(), &view.asked_for}) {
     std::optional<Operator> op = CheckSplit(*keys, region);
@@ -30,11 +33,15 @@ std::optional<Operator> LookForSplit(const CheckView& view, const RegionInfo& re
 
 std::optional<Operator> LookForRepair(const CheckView& view, const RegionInfo& region,
                                       Postponed* postponed) {
+  std::optional<Operator> rebuild = CheckQuarantine(view.view, region, postponed->blocker);
+  // Without a trusted replica, no snapshot would be sent.
+  if (rebuild.has_value() || !HasTrustedVoter(region.meta)) return rebuild;
   return CheckReplicas(view.view, region, postponed);
 }
 
 std::optional<Operator> LookForMerge(const CheckView& view, const RegionInfo& region,
                                      Postponed* postponed) {
+  if (HasQuarantined(region.meta)) return std::nullopt;
   for (const std::string* border : {&region.start(), &region.end()}) {
     // It would be cut there again.
     if (!border->empty() && view.asked_for.contains(*border)) return std::nullopt;

@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/base/bytes.h"
+#include "common/pdclient/quarantine.h"
 
 namespace flotilla::pd {
 namespace {
@@ -111,7 +112,7 @@ bool MayLead(const ScheduleView& view, const RegionInfo& region, const metapb::P
   const PeerId id(peer.id());
   const StoreInfo* const store = view.Store(StoreId(peer.store_id()));
   return store != nullptr && peer.role() == metapb::Voter && !region.IsPending(id) &&
-         !region.IsDown(id) && WhyNoLeader(view, *store).empty() &&
+         !region.IsDown(id) && !IsQuarantined(peer) && WhyNoLeader(view, *store).empty() &&
          (rules == LeaderRules::kIgnore || RulesLetLead(view, region, *store));
 }
 
@@ -152,7 +153,7 @@ int TroubleOf(const ScheduleView& view, const RegionInfo& region, const metapb::
   const StoreInfo* const store = view.Store(StoreId(peer.store_id()));
   const PeerId id(peer.id());
   if (store == nullptr || !store->IsAlive(view.now()) || region.IsDown(id)) return 2;
-  return region.IsPending(id) ? 1 : 0;
+  return region.IsPending(id) || IsQuarantined(peer) ? 1 : 0;
 }
 
 std::string Refusals::ToString() const {

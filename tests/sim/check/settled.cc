@@ -119,6 +119,7 @@ std::string WhatIsUnsettled(Cluster& cluster, const AppliedIndexes& earlier) {
     end = region.range().end;
     if (region.InJointState()) return fmt::format("region {} is in joint state", region.id());
     if (region.merge().any()) return fmt::format("region {} is in a merge", region.id());
+    if (region.has_quarantined()) return fmt::format("region {} is not rebuilt", region.id());
     for (const metapb::Peer& peer : region.meta().peers()) {
       std::string behind = WhatIsBehind(cluster, *view, peer, earlier);
       if (!behind.empty()) return behind;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/base/check.h"
+#include "common/pdclient/quarantine.h"
 #include "store/region/region_storage.h"
 
 namespace flotilla::sim {
@@ -88,7 +89,7 @@ bool FaultAtlas::MayLose(const Stores& stores, const StoreNode& victim) const {
     const bool may_still_come =
         asked_for != asked_for_.end() && asked_for->second >= region.region_epoch().conf_ver();
     // Whoever is no member yet may become one by that, or is one already, by what was not flushed.
-    if (changing.contains(id) || may_still_come) return false;
+    if (changing.contains(id) || may_still_come || HasQuarantined(region)) return false;
     if (IsMember(region, victim.id()) && !Survives(region, victim.id())) return false;
   }
   return true;
@@ -109,8 +110,9 @@ bool FaultAtlas::IsFragile(const metapb::Region& region) const {
 }
 
 bool FaultAtlas::HasLost(const metapb::Region& region) const {
-  return std::any_of(region.peers().begin(), region.peers().end(),
-                     [this](const auto& peer) { return lost_.contains(StoreId(peer.store_id())); });
+  return std::ranges::any_of(region.peers(), [this](const auto& peer) {
+    return lost_.contains(StoreId(peer.store_id())) || IsQuarantined(peer);
+  });
 }
 
 void FaultAtlas::OnChangeAskedFor(const metapb::Region& region) {

@@ -34,7 +34,7 @@ class FaultAtlas {
   bool MayDamage(const Stores& stores, const StoreNode& victim) const;
   // All that the store has is lost, or cannot be trusted.
   void OnLost(StoreId store) { lost_.insert(store); }
-  // Is a member on a store that is lost? Who changes members regardless must leave it alone.
+  // Is a member quarantined, or on a store that is lost? Faults must then leave the members alone.
   bool HasLost(const metapb::Region& region) const;
   // Somebody else than PD asked for a change of the region's members as of this epoch.
   void OnChangeAskedFor(const metapb::Region& region);

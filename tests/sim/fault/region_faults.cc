@@ -4,6 +4,7 @@
 
 #include <optional>
 
+#include "store/operation/quarantine.h"
 #include "tests/sim/fault/fault.h"
 
 namespace flotilla::sim {
@@ -129,11 +130,27 @@ bool RemoveUnderReads(Cluster& cluster, env::Random& random) {
   return true;
 }
 
+// The data are left intact, because clients could read a difference before a comparison finds it.
+bool Quarantine(Cluster& cluster, env::Random& random) {
+  const store::RegionViewPtr view = AnyShared(cluster, random);
+  if (view == nullptr || view->region.conf_state().voters.size() < 3 ||
+      cluster.atlas().HasLost(view->region.meta())) {
+    return false;
+  }
+  const StoreId victim(AnyVoterBut(view->region, /*store=*/0, random)->store_id());
+  cluster.atlas().OnChangeAskedFor(view->region.meta());
+  cluster.Note(fmt::format("region {}: quarantine on store {}", view->region.id(), victim));
+  StoreNode& leader = *cluster.StoreOf(StoreId(view->self.store_id()));
+  return store::MaybeProposeQuarantine(*view, {{victim}, /*is_decided=*/true}, leader.core().host(),
+                                       leader.scheduler());
+}
+
 }  // namespace
 
 void AddRegionFaults(Faults& faults) {
   faults.push_back(std::make_unique<SimpleFault>("remove-and-kill", RemoveAndKill));
   faults.push_back(std::make_unique<SimpleFault>("remove-under-reads", RemoveUnderReads));
+  faults.push_back(std::make_unique<SimpleFault>("quarantine", Quarantine));
 }
 
 }  // namespace flotilla::sim

@@ -57,7 +57,7 @@ TEST(CommandTest, EveryTruncationIsNoticed) {
     if (cut.empty()) continue;  // A write without operations is one.
     EXPECT_TRUE(absl::IsDataLoss(TakeWriteOperation(cut).status())) << size;
   }
-  std::string_view unknown = "\x10\x01";
+  std::string_view unknown = "\x11\x01";
   EXPECT_TRUE(absl::IsDataLoss(TakeCommandHeader(unknown).status()));
 }
 

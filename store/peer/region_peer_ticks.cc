@@ -1,0 +1,119 @@
+// The part of RegionPeer that acts by the clock, and reports to PD. See region_peer.h.
+#include <algorithm>
+#include <chrono>
+#include <map>
+#include <optional>
+#include <utility>
+
+#include "common/multiraft/transferee.h"
+#include "store/peer/member_finder.h"
+#include "store/peer/region_manager.h"
+#include "store/peer/region_peer.h"
+#include "store/region/message_context.h"
+
+namespace flotilla::store {
+namespace {
+
+// Between heartbeats to PD while the region has fewer voters than it should: at first, and in the
+// long run.
+constexpr env::Duration kShortHeartbeatInterval = std::chrono::seconds(2);
+constexpr env::Duration kLongHeartbeatInterval = std::chrono::seconds(10);
+// How often a leader looks at its followers and its growth.
+constexpr env::Duration kInspectInterval = std::chrono::seconds(1);
+
+}  // namespace
+
+bool RegionPeer::MayHibernate() const {
+  return view_ != nullptr && !destroying_ && !snapshots_.any() && !view_->region.merge().any() &&
+         !view_->region.has_quarantined() && env_.room->AllHaveRoom();
+}
+
+void RegionPeer::OnTick() {
+  if (destroying_) return;
+  published_->ShowLog(handle_->node().commit(), handle_->applied());
+  // Raft hands over a snapshot that it has accepted only at the end of the round, after this tick.
+  const raft::RawNode& node = handle_->node();
+  if (!node.HasReady() || node.commit() <= handle_->applied()) snapshots_.DropUntaken();
+  AdvanceMerge();
+  if (destroying_) return;
+  if (leads() && MustYield()) TransferAway(env_.clock->Now().time_since_epoch() / kInspectInterval);
+  const env::Instant now = now_ = env_.clock->Now();
+  // During hibernation store-level heartbeats show that the leader is alive.
+  if (leads() || handle_->hibernated()) SawLeader(now);
+  if (handle_->hibernated()) followers_.AllHeard(now);
+  if (now >= next_inspection_) {
+    next_inspection_ = now + kInspectInterval;
+    if (!leads()) {
+      load_.Reset(published_->traffic);
+      AskForMembership(now);
+    } else if (view_ != nullptr) {
+      // Its log may hold a snapshot, and it may lead, before the snapshot is installed.
+      InspectFollowers(now);
+      CheckGrowth();
+      if (env_.load != nullptr && load_.Inspect(view_, now, *env_.load)) SendReport();
+    }
+  }
+  if (!leads() || now < report_.next) return;
+  const auto longest = std::min(kLongHeartbeatInterval, *env_.config.heartbeat_interval);
+  if (report_.interval < longest) report_.interval = std::min(2 * report_.interval, longest);
+  SendReport(/*is_routine=*/report_.interval > kLongHeartbeatInterval);
+}
+
+void RegionPeer::InspectFollowers(env::Instant now) {
+  if (view_->region.meta().peers_size() == 1) return;
+  // Hibernated followers have the whole log.
+  if (handle_->hibernated() && followers_.AllWell()) return;
+  if (followers_.Update(handle_->node().Status(), now)) Report();
+}
+
+void RegionPeer::CheckGrowth() {
+  growth_.SetLimits({*env_.config.check_after_bytes, *env_.config.check_after_keys});
+  if (growth_.ShouldMeasure(*published_)) env_.split_checker->Check(view_);
+  if (growth_.IsNews(published_->approximate_bytes.load())) Report();
+}
+
+void RegionPeer::AskForMembership(env::Instant now) {
+  if (now - leaderless_.since < env_.config.leader_missing_timeout) return;
+  leaderless_.since = now;
+  std::map<PeerId, StoreId> others = learnt_stores_;
+  if (view_ != nullptr) {
+    for (const metapb::Peer& peer : view_->region.meta().peers()) {
+      if (peer.id() != self_.peer_id.value()) others[PeerId(peer.id())] = StoreId(peer.store_id());
+    }
+  }
+  for (const auto& [peer, store] : others) {
+    env_.manager->SendToStore(AskWhetherMember(self_, peer, store));
+  }
+  // The known members may all have been removed too, so also ask PD.
+  if (std::exchange(leaderless_.has_asked, true)) env_.members->Ask(self_);
+}
+
+void RegionPeer::SawLeader(env::Instant now) { leaderless_ = {.since = now}; }
+
+void RegionPeer::Report() {
+  if (!leads() || view_ == nullptr) return;
+  report_.interval =
+      IsUnderReplicated(view_->region) ? kShortHeartbeatInterval : *env_.config.heartbeat_interval;
+  SendReport();
+}
+
+void RegionPeer::SendReport(bool is_routine) {
+  if (view_ == nullptr || destroying_) return;
+  const env::Instant now = env_.clock->Now();
+  report_.next = now + report_.interval;
+  followers_.Update(handle_->node().Status(), now);
+  growth_.OnReported(published_->approximate_bytes.load());
+  // With the term in which it became the leader: the node may have learned of a later one
+  // meanwhile.
+  auto report = MakeReport(*view_, term_, followers_, *env_.clock, report_.traffic);
+  if (is_routine) return env_.pd->SendRoutineHeartbeat(std::move(report));
+  env_.pd->SendRegionHeartbeat(std::move(report));
+}
+
+void RegionPeer::TransferAway(size_t attempt) {
+  if (!leads() || destroying_ || handle_->node().lead_transferee() != PeerId()) return;
+  const std::optional<PeerId> target = multiraft::BestTransferee(handle_->node().Status(), attempt);
+  if (target.has_value()) handle_->TransferLeadership(*target);
+}
+
+}  // namespace flotilla::store
