@@ -122,8 +122,9 @@ class CreateTokenCommand final : public ResultCommand {
     app.add_option("name", name_, "Name of the user or program, for logs and revocation")
         ->required();
     app.add_option("--role", role_,
-                   "read: view all; write: also change keys; admin: also the cluster")
-        ->transform(CLI::IsMember({"read", "write", "admin"}, CLI::ignore_case))
+                   "metrics: read only /metrics; read: view all; write: also change keys; admin: "
+                   "also the cluster")
+        ->transform(CLI::IsMember({"metrics", "read", "write", "admin"}, CLI::ignore_case))
         ->required();
     TakeTime(app.add_option("--expires", life_seconds_, "How long it is valid; default: for ever"),
              1, 36500.0 * 86'400, Seconds::kWhole);
@@ -137,7 +138,7 @@ class CreateTokenCommand final : public ResultCommand {
                                                   : context.clock.WallMillis() / 1000 +
                                                         static_cast<int64_t>(life_seconds_);
     ASSIGN_OR_RETURN(const std::string token,
-                     web::CreateToken(path_, name_, *web::ParseRole(role_), expires_at));
+                     web::CreateToken(path_, name_, *web::ParseTokenRole(role_), expires_at));
     if (context.console.err_is_terminal && !context.console.json) {
       context.console.err << "The file holds only the token's hash, so it cannot be shown again.\n";
     }
@@ -163,7 +164,7 @@ class ListTokensCommand final : public ResultCommand {
     Json list = Json::array();
     toolkit::Table table({"NAME", "ROLE"});
     for (const web::Token& token : tokens) {
-      const std::string role(web::NameOf(token.role));
+      const std::string role(web::NameOfTokenRole(token.role));
       list.push_back({{"name", token.name}, {"role", role}});
       const int64_t end_ms = token.expires_at * 1000;
       if (end_ms != 0) list.back()["expires_at_ms"] = end_ms;

@@ -206,7 +206,7 @@ absl::StatusOr<Login> Access::Authorize(const http::Message& request, const std:
   ASSIGN_OR_RETURN(Login login, Authenticate(token, peer));
   if (login.MayCall(route)) return login;
   const auth::Caller& caller = *login.caller;
-  if (caller.role == Role::kNone) {
+  if (login.is_user() && caller.role == Role::kNone) {
     return Refuse(
         bad_roles_, peer,
         absl::PermissionDeniedError(fmt::format("user {} may not call {} {}, which no grant allows",
@@ -215,7 +215,7 @@ absl::StatusOr<Login> Access::Authorize(const http::Message& request, const std:
   return Refuse(bad_roles_, peer,
                 absl::PermissionDeniedError(fmt::format(
                     "this request requires the role {}, but the token {} has the role {}",
-                    NameOf(role), caller.name, NameOf(caller.role))));
+                    NameOf(role), caller.name, NameOfTokenRole(caller.role))));
 }
 
 std::string Access::DescribeSession(const Login& login) const {
@@ -252,6 +252,13 @@ void Access::LogIn(Call& call) {
   const std::string_view token = Trimmed(body["token"].get_ref<const std::string&>(), " \t\r\n");
   const absl::StatusOr<Login> login = Authenticate(token, call.peer());
   if (!login.ok()) return call.Fail(login.status());
+  if (!login->is_user() && login->caller->role == kMetricsRole) {
+    return call.Fail(
+        Refuse(bad_roles_, call.peer(),
+               absl::PermissionDeniedError(fmt::format(
+                   "a login requires the role read, but the token {} has the role metrics",
+                   login->caller->name))));
+  }
   http::Response response{.body = DescribeSession(*login) + "\n"};
   if (tokens_ != nullptr) SetCookies(call.request(), token, response);
   call.Respond(response);

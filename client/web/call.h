@@ -33,7 +33,7 @@ struct Login {
 
   bool is_user() const { return !user_token.empty(); }
   bool MayCall(const Route& route) const {
-    return caller->role >= route.role || (is_user() && route.admits_users);
+    return caller->role >= route.role || (is_user() ? route.admits_users : route.admits_metrics);
   }
   bool MayTryWrites() const { return caller->role >= Role::kWrite || is_user(); }
 };

@@ -59,6 +59,8 @@ struct Route {
   // Call::keyspace(), whose clients have the caller's token, and keep nothing for other callers. It
   // cuts other answers with common/auth/visible.h.
   bool admits_users = false;
+  // Every token of the file may call it, also one of the role `metrics`.
+  bool admits_metrics = false;
 };
 
 class Router {

@@ -91,8 +91,10 @@ absl::StatusOr<Token> ParseTokenLine(std::vector<std::string> fields) {
     return absl::InvalidArgumentError("expected NAME ROLE sha256:HASH");
   }
   RETURN_IF_ERROR(CheckTokenName(fields[0]));
-  const std::optional<Role> role = ParseRole(fields[1]);
-  if (!role.has_value()) return absl::InvalidArgumentError("the role must be read, write or admin");
+  const std::optional<Role> role = ParseTokenRole(fields[1]);
+  if (!role.has_value()) {
+    return absl::InvalidArgumentError("the role must be metrics, read, write or admin");
+  }
   const bool has_prefix = absl::StartsWithIgnoreCase(fields[2], ToAbsl(kHashPrefix));
   const std::string digits = has_prefix ? fields[2].substr(kHashPrefix.size()) : "";
   if (digits.size() != kDigestDigits ||
@@ -164,6 +166,15 @@ absl::Status EditTokenFile(const std::string& given_path, bool creates, const To
 
 }  // namespace
 
+std::string_view NameOfTokenRole(Role role) {
+  return role == kMetricsRole ? "metrics" : auth::NameOf(role);
+}
+
+std::optional<Role> ParseTokenRole(std::string_view text) {
+  if (absl::EqualsIgnoreCase(ToAbsl(text), "metrics")) return kMetricsRole;
+  return auth::ParseRole(text);
+}
+
 absl::StatusOr<Tokens> ParseTokens(std::string_view text) {
   Tokens tokens;
   std::set<std::string> names;
@@ -211,7 +222,7 @@ absl::StatusOr<std::string> CreateToken(const std::string& path, std::string_vie
           "{} already has a token named {}: revoke it, or use another name", path, name));
     }
     if (!text.empty() && !text.ends_with('\n')) text += '\n';
-    text += fmt::format("{} {} {}{}", name, NameOf(role), kHashPrefix,
+    text += fmt::format("{} {} {}{}", name, NameOfTokenRole(role), kHashPrefix,
                         absl::BytesToHexString(tls::Sha256(token)));
     if (expires_at != 0) {
       text += fmt::format(" {}{}", kExpiryPrefix,

@@ -20,9 +20,15 @@
 
 namespace flotilla::web {
 
-using auth::NameOf;
-using auth::ParseRole;
 using auth::Role;
+
+// A token of the role `metrics` has no right in the cluster. It may only call the routes that have
+// admits_metrics.
+inline constexpr Role kMetricsRole = Role::kNone;
+
+std::string_view NameOfTokenRole(Role role);
+// In any case. Nothing: it is not metrics, read, write or admin.
+std::optional<Role> ParseTokenRole(std::string_view text);
 
 // A line of the file.
 struct Token {

@@ -196,7 +196,7 @@ class WebServer::Impl {
       if (backend_.readiness().ok()) return call->RespondJson(R"({"status":"ok"})");
       call->Fail(absl::UnavailableError("the cluster is unavailable: see the log of flotilla web"));
     });
-    router_.Add({.method = "GET", .path = "/metrics", .role = Role::kRead},
+    router_.Add({.method = "GET", .path = "/metrics", .role = Role::kRead, .admits_metrics = true},
                 [this](const CallPtr& call) {
                   call->RespondText({200, metrics_.ToText(), "text/plain; version=0.0.4"});
                 });

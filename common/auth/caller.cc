@@ -13,9 +13,12 @@ namespace flotilla::auth {
 namespace {
 
 bool AdmitsAsUser(const Callers& callers, const Caller& caller) {
-  const bool is_for_its_role = callers.roles == kAllRoles.roles && caller.role != Role::kNone;
+  const bool is_for_its_role =
+      callers.roles.Includes(kAllRoles.roles) && caller.role != Role::kNone;
+  const bool reads_metrics =
+      callers.roles.Meets(tls::Role::kMetrics) && caller.roles().Meets(tls::Role::kMetrics);
   return caller.rights.has_value() && !callers.hides_refusals &&
-         (callers.has_users || is_for_its_role);
+         (callers.has_users || is_for_its_role || reads_metrics);
 }
 
 }  // namespace

@@ -107,6 +107,8 @@ void AddSecurity(OptionSet& options, Security& security, std::vector<ListenOptio
   AddNames(options, security, security.pd_names, "pd", "of members of PD");
   AddNames(options, security, security.admin_names, "admin",
            "that may change the cluster and access keys");
+  AddNames(options, security, security.metrics_names, "metrics",
+           "that may read metrics and nothing else");
   options.AddCheck([&options, &security, addresses = std::move(addresses)]() -> absl::Status {
     if (absl::Status status = CheckFiles(security); !status.ok()) return status;
     if (absl::Status status = CheckHttps(security, options); !status.ok()) return status;

@@ -23,6 +23,7 @@ struct Security {
   std::vector<std::string> store_names = {"flotilla-store"};
   std::vector<std::string> pd_names = {"flotilla-pd"};
   std::vector<std::string> admin_names = {"flotilla-admin"};
+  std::vector<std::string> metrics_names = {"flotilla-metrics"};
 
   bool has_tls() const { return !cert.empty(); }
 };

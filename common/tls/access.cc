@@ -33,17 +33,16 @@ Roles RolesBy(const config::Security& lists, const std::vector<std::string>& nam
   if (FitsAny(lists.store_names, names)) roles = roles | Role::kStore;
   if (FitsAny(lists.pd_names, names)) roles = roles | Role::kPd;
   if (FitsAny(lists.admin_names, names)) roles = roles | Role::kAdmin;
+  if (FitsAny(lists.metrics_names, names)) roles = roles | Role::kMetrics;
   return roles;
 }
 
 }  // namespace
 
 std::string Roles::ToString() const {
-  constexpr std::pair<Role, const char*> kNames[] = {{Role::kAnybody, "anybody"},
-                                                     {Role::kClient, "client"},
-                                                     {Role::kStore, "store"},
-                                                     {Role::kPd, "pd"},
-                                                     {Role::kAdmin, "admin"}};
+  constexpr std::pair<Role, const char*> kNames[] = {
+      {Role::kAnybody, "anybody"}, {Role::kClient, "client"}, {Role::kStore, "store"},
+      {Role::kPd, "pd"},           {Role::kAdmin, "admin"},   {Role::kMetrics, "metrics"}};
   std::string text;
   for (const auto& [role, name] : kNames) {
     if (!Meets(role)) continue;
@@ -61,6 +60,7 @@ Roles AccessPolicy::VisitorsOf(std::string_view path, bool changes) {
   // Profiles cost the server time, and slow requests name their callers.
   if (changes || path.starts_with("/debug/pprof/") || path.starts_with("/debug/slow"))
     return Role::kAdmin;
+  if (path == "/metrics" || path == "/metrics/regions") return kEverybody | Role::kMetrics;
   return IsProbe(path) ? Role::kAnybody : kEverybody;
 }
 
@@ -84,11 +84,11 @@ absl::Status AccessPolicy::CheckSelf(const std::vector<std::string>& names) cons
     lists = lists_;
   }
   // A list of all certificates says nothing of this one. One with no role at all may serve alone.
-  for (auto* list :
-       {&lists.client_names, &lists.store_names, &lists.pd_names, &lists.admin_names}) {
+  for (auto* list : {&lists.client_names, &lists.store_names, &lists.pd_names, &lists.admin_names,
+                     &lists.metrics_names}) {
     std::erase(*list, "*");
   }
-  if (!RolesBy(lists, names).Meets(kEverybody)) return absl::OkStatus();
+  if (!RolesBy(lists, names).Meets(kEverybody | Role::kMetrics)) return absl::OkStatus();
   const std::string self = Roles(self_).ToString();
   return absl::FailedPreconditionError(ToAbsl(fmt::format(
       "\"{}\" is the name of another role, not of {}: give this server its own certificate, such "

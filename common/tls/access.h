@@ -23,6 +23,8 @@ enum class Role : uint8_t {
   kStore = 4,
   kPd = 8,
   kAdmin = 16,
+  // Reads the page /metrics, and nothing else.
+  kMetrics = 32,
 };
 
 // Some roles.
@@ -32,6 +34,7 @@ class Roles {
 
   constexpr Roles operator|(Roles other) const { return Roles(bits_ | other.bits_); }
   constexpr bool Meets(Roles other) const { return (bits_ & other.bits_) != 0; }
+  constexpr bool Includes(Roles other) const { return (bits_ & other.bits_) == other.bits_; }
   constexpr bool operator==(const Roles&) const = default;
   // "client or admin".
   std::string ToString() const;

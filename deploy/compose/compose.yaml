@@ -77,7 +77,7 @@ services:
       - sh
       - -ec
       - |
-        if [ ! -e tokens ]; then flotilla web token create prometheus --role read >prometheus-token; fi
+        if [ ! -e tokens ]; then flotilla web token create prometheus --role metrics >prometheus-token; fi
         exec flotilla web --listen 0.0.0.0:8379 $$SECURITY 2>&1
     networks: {default: {ipv4_address: "${FLOTILLA_NET}.20"}}
     volumes: ["web:/var/lib/flotilla"]
@@ -116,7 +116,7 @@ services:
       - --web.console.templates=/etc/flotilla/monitoring/consoles
       - --web.console.libraries=/usr/share/prometheus/console_libraries
     networks: {default: {ipv4_address: "${FLOTILLA_NET}.21"}}
-    # The group flotilla, which may read its token for web and, with TLS, the client's key.
+    # The group flotilla, which may read its token for web and, with TLS, the key for metrics.
     group_add: ["10001"]
     volumes: ["../monitoring:/etc/flotilla/monitoring:ro", "prometheus:/prometheus", "web:/web:ro"]
     ports: ["127.0.0.1:${FLOTILLA_PROMETHEUS_PORT}:9090"]

@@ -20,7 +20,8 @@ x-pd: &pd
 
 services:
   # Creates a CA and certificates for every container address; each later `up` renews them and the
-  # running servers reload them. The CA key belongs to root, and no server runs as root.
+  # running servers reload them. The CA key belongs to root, and no server runs as root. Renewed keys
+  # stay readable for the group if they were.
   certs:
     image: ${FLOTILLA_IMAGE}
     pull_policy: never
@@ -35,10 +36,11 @@ services:
       - -ec
       - |
         if [ -e ca.pem ]; then renew=--renew; fi
+        shared=$$(find . -name '*-key.pem' -perm -g+r)
         flotilla cert --dir . $$renew --host pd1 --host pd2 --host pd3 --host web \
           $$(seq --format '--host ${FLOTILLA_NET}.%g' 11 127) >/dev/null
-        chown flotilla:flotilla pd* store* client* admin* web* tidb*
-        chmod g+r client-key.pem
+        chown flotilla:flotilla pd* store* client* admin* metrics* web* tidb*
+        chmod g+r metrics-key.pem $$shared
 
   pd1: *pd
   pd2: *pd

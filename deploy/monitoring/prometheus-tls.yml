@@ -9,7 +9,7 @@ rule_files:
 scrape_configs:
   - job_name: flotilla-store
     scheme: https
-    tls_config: &tls {ca_file: /certs/ca.pem, cert_file: /certs/client.pem, key_file: /certs/client-key.pem}
+    tls_config: &tls {ca_file: /certs/ca.pem, cert_file: /certs/metrics.pem, key_file: /certs/metrics-key.pem}
     dns_sd_configs:
       - names: [store]
         type: A
@@ -23,7 +23,7 @@ scrape_configs:
         type: A
         port: 2381
 
-  # Its metrics need a token with the role read: flotilla web token create prometheus --role read
+  # Its metrics need a token: flotilla web token create prometheus --role metrics
   - job_name: flotilla-web
     scheme: https
     tls_config: *tls

@@ -20,7 +20,7 @@ scrape_configs:
         type: A
         port: 2381
 
-  # Its metrics need a token with the role read: flotilla web token create prometheus --role read
+  # Its metrics need a token: flotilla web token create prometheus --role metrics
   - job_name: flotilla-web
     authorization: {credentials_file: /web/prometheus-token}
     dns_sd_configs:

@@ -56,6 +56,8 @@ class TlsTest(unittest.TestCase):
 
     def test_prometheus_has_a_certificate(self):
         await_that("it scrapes all servers and regions", lambda: watched() == JOBS)
+        self.assertEqual(compose("exec", "-T", "pd1", "find", "/certs", "-name", "*-key.pem", "-perm", "/g+r,o+r"),
+                         "/certs/metrics-key.pem")
 
     def test_the_console_has_https_and_requires_a_token(self):
         tls = ssl.create_default_context(cafile=os.environ["FLOTILLA_CA"])

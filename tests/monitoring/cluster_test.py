@@ -51,10 +51,10 @@ class WatchedCluster(Cluster):
 
     def watch(self):
         shutil.copy(MONITORING / "rules.yml", self.directory)
-        token = self.run("web", "token", "create", "prometheus", "--role", "read", "--tokens", self.data / "web/tokens")
+        token = self.run("web", "token", "create", "prometheus", "--role", "metrics", "--tokens", self.data / "web/tokens")
         (self.directory / "prometheus-token").write_text(token.stdout)
         addresses = {"20180": self.store_statuses, "2381": [self.pd_status], "8379": [self.web]}
-        files = {"ca_file": "ca.pem", "cert_file": "client.pem", "key_file": "client-key.pem"}
+        files = {"ca_file": "ca.pem", "cert_file": "metrics.pem", "key_file": "metrics-key.pem"}
         tls = json.dumps({option: str(self.certs / name) for option, name in files.items()})
         text = re.sub(r"dns_sd_configs:\n +- names: .*\n +type: A\n +port: (\d+)",
                       lambda port: f"static_configs: [{{targets: {json.dumps(addresses[port.group(1)])}}}]\n"
@@ -118,6 +118,13 @@ class ClusterTest(unittest.TestCase):
 
     def await_led_region(self):
         return await_that("a leader reports writes", self.led_region)
+
+    def test_the_certificate_of_prometheus_reaches_no_keys(self):
+        certs = self.cluster.certs
+        for words in ("kv", "get", "bench"), ("kv", "put", "bench", "changed"), ("region", "list"):
+            refused = self.cluster.run("--tls-cert", certs / "metrics.pem", "--tls-key", certs / "metrics-key.pem", *words,
+                                       code=None)
+            self.assertIn('which the certificate of "flotilla-metrics" does not have', refused.stderr)
 
     # --- Dashboards and alerts ------------------------------------------------------------------------------------
 

@@ -38,6 +38,7 @@ constexpr CertRole kCertRoles[] = {
     {"store", "flotilla-store", true, "stores"},
     {"client", "flotilla-client", false, "clients that read and write keys"},
     {"admin", "flotilla-admin", false, "administrators: change the cluster, read and write keys"},
+    {"metrics", "flotilla-metrics", false, "Prometheus: reads metrics and nothing else"},
     {"web", "flotilla-web", true, "HTTPS of `flotilla web`; no rights in the cluster"},
     {"tidb", "flotilla-admin", true, "TiDB, whose servers also call each other; as administrators"},
 };

@@ -51,7 +51,7 @@ class CertCommandTest : public ::testing::Test {
 TEST_F(CertCommandTest, MakesWhatEveryRoleNeeds) {
   const testing::CliResult made = Cert({"--host", "10.0.0.7", "--host", "store.example.com"});
   ASSERT_EQ(made.code, ExitCode::kOk) << made.err;
-  for (const std::string role : {"client", "store", "pd", "admin", "web", "tidb"}) {
+  for (const std::string role : {"client", "store", "pd", "admin", "metrics", "web", "tidb"}) {
     const client::TlsFiles files = TlsFilesOf(dir_, role);
     metrics::Registry registry;
     const tls::Identity identity({files.ca, files.cert, files.key}, &registry);

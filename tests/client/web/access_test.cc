@@ -72,6 +72,19 @@ TEST(AccessTest, EachRoleIncludesTheLowerOnes) {
   EXPECT_EQ(server.Send("GET", "/ready").status, 200);
 }
 
+TEST(AccessTest, ATokenForMetricsReadsNothingElse) {
+  const TestServer server(&AddGuardedRoutes, {.login = true});
+  const std::string token = CreateToken(server.token_file(), "prometheus", kMetricsRole).value();
+  const Headers headers = {{"Authorization", "Bearer " + token}};
+  ASSERT_TRUE(AwaitStatus(server, headers, 403));
+  EXPECT_THAT(server.Send("GET", "/metrics", "", headers).body, HasSubstr("flotilla_web_tokens 4"));
+  EXPECT_EQ(server.Send("GET", "/thing", "", headers).ErrorMessage(),
+            "this request requires the role read, but the token prometheus has the role metrics");
+  EXPECT_EQ(server.Send("PUT", "/thing", "v", headers).status, 403);
+  EXPECT_EQ(server.Send("GET", "/api/session", "", headers).status, 403);
+  EXPECT_EQ(server.Send("POST", "/api/session", R"({"token":")" + token + R"("})").status, 403);
+}
+
 TEST(AccessTest, InvalidTokensAreRefusedCountedAndRarelyLogged) {
   const LogLines log;
   const TestServer server(&AddGuardedRoutes, {.login = true});

@@ -32,6 +32,21 @@ TEST_F(AccessTest, HealthIsForAnybodyAndPagesForAllRoles) {
   EXPECT_FALSE(store_.Check(client, AccessPolicy::VisitorsOf("/metrics", true), "POST").ok());
 }
 
+TEST_F(AccessTest, TheRoleMetricsReadsOnlyMetrics) {
+  const auto may_visit = [this](const char* path, bool changes) {
+    return store_.Check({"flotilla-metrics"}, AccessPolicy::VisitorsOf(path, changes), "").ok();
+  };
+  EXPECT_TRUE(may_visit("/metrics", false));
+  EXPECT_TRUE(may_visit("/metrics/regions", false));
+  EXPECT_FALSE(may_visit("/metrics", true));
+  for (const char* page : {"/status", "/config", "/debug/regions", "/pd/api/v1/regions",
+                           "/metrics/../debug/regions"}) {
+    EXPECT_FALSE(may_visit(page, false)) << page;
+  }
+  EXPECT_EQ(store_.RolesOf({"flotilla-metrics"}), Role::kAnybody | Role::kMetrics);
+  EXPECT_TRUE(absl::IsFailedPrecondition(store_.CheckSelf({"flotilla-metrics"})));
+}
+
 TEST_F(AccessTest, ARefusalTellsTheNameAndTheRole) {
   const absl::Status stranger =
       pd_.Check({"flotilla-client", "db.example.com"}, Role::kStore, "pdpb.PD/PutStore");
