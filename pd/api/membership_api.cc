@@ -209,6 +209,7 @@ void MembershipApi::TransferLeader(const membership::v1::TransferLeaderRequest& 
   }
   // While this one still leads. The request is repeated until another one does.
   const bool is_likely = members_->IsAnswering(PeerId(request.member_id()), clock_->Now());
+  if (is_likely) state->tso->ExpectHandOver();
   if (is_likely && audited_transfer_.exchange(state->term.value()) != state->term.value()) {
     RecordAudit(store_, *state,
                 AuditNote(request.header(), "transfer leadership of", "PD")

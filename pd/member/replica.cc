@@ -138,6 +138,7 @@ void Replica::TransferLeadershipAway() {
     const std::optional<Member> next = members_.Find(*best);
     LOG_INFO("PD leader: transferring leadership to member {}",
              next.has_value() ? next->name : "without a name");
+    if (const auto state = leadership_->Current()) state->tso->ExpectHandOver();
     host_->TransferLeadership(kMetaGroup, *best, [](absl::Status started) {
       if (!started.ok()) LOG_WARN("PD leader: leadership transfer failed: {}", started.ToString());
     });
@@ -236,6 +237,7 @@ void Replica::MaybeYield(const liveness::v1::ServerHealth& health,
       preference_.Choose(health.symptoms().leader_priority(), healthy, deps_.clock->Now());
   if (!chosen.has_value()) return;
   LOG_INFO("PD leader: handing over to a member with leader-priority {}", healthy.at(*chosen));
+  if (const auto state = leadership_->Current()) state->tso->ExpectHandOver();
   host_->TransferLeadership(kMetaGroup, PeerId(*chosen), nullptr);
 }
 

@@ -175,7 +175,8 @@ MetaCommands::ResultOr MetaCommands::Do(const meta::v1::ReserveIds& command) {
 
 MetaCommands::ResultOr MetaCommands::Do(const meta::v1::SaveTsoLimit& command) {
   meta::v1::ClusterMeta cluster = Cluster();
-  if (command.limit_ms() > cluster.tso_limit_ms()) {
+  // A leader lowers its own limit before a hand-over.
+  if (command.limit_ms() > cluster.tso_limit_ms() || VersionOf(cluster) >= kNewestClusterVersion) {
     cluster.set_tso_limit_ms(command.limit_ms());
     Put(kClusterKey, cluster);
   }

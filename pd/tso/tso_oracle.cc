@@ -1,6 +1,7 @@
 #include "pd/tso/tso_oracle.h"
 
 #include <algorithm>
+#include <chrono>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -12,6 +13,9 @@ namespace {
 constexpr int64_t kNanosPerMilli = 1'000'000;
 // A flood of requests may push the timestamps so far ahead of their pace.
 constexpr int64_t kMaxBorrowedNs = 1000 * kNanosPerMilli;
+// A transfer of leadership has ended or failed by then.
+constexpr env::Duration kHandOverTime = std::chrono::seconds(2);
+constexpr int64_t kHandOverWindowMs = 200;
 
 }  // namespace
 
@@ -96,6 +100,20 @@ void TsoOracle::Release() {
   if (wanted_limit != 0) Save(wanted_limit);
 }
 
+void TsoOracle::ExpectHandOver() {
+  int64_t wanted_limit = 0;
+  {
+    MutexLock lock(mutex_);
+    FollowClock();
+    hands_over_until_ = last_look_ + kHandOverTime;
+    // A save in flight would raise the limit again.
+    if (!closed_.ok() || saving_ || limit_ms_ <= physical_ms() + kHandOverWindowMs) return;
+    saving_ = true;
+    wanted_limit = limit_ms_ = physical_ms() + kHandOverWindowMs;
+  }
+  Save(wanted_limit);
+}
+
 void TsoOracle::Close(const absl::Status& reason) {
   std::deque<Waiting> waiting;
   {
@@ -137,9 +155,11 @@ bool TsoOracle::TryAllocate(uint32_t count, absl::StatusOr<Timestamp>& result) {
 
 int64_t TsoOracle::WantedLimit() {
   // Renewed when half of the window is used, so that no request waits while requests keep coming.
-  if (is_held_ || saving_ || limit_ms_ - physical_ms() > window_ms_ / 2) return 0;
+  const int64_t window_ms =
+      last_look_ < hands_over_until_ ? std::min(window_ms_, kHandOverWindowMs) : window_ms_;
+  if (is_held_ || saving_ || limit_ms_ - physical_ms() > window_ms / 2) return 0;
   saving_ = true;
-  return physical_ms() + window_ms_;
+  return physical_ms() + window_ms;
 }
 
 void TsoOracle::Save(int64_t limit_ms) {

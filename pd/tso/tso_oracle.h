@@ -68,6 +68,10 @@ class TsoOracle {
   // Begins at the wall clock, like a new oracle. REQUIRES: it is held.
   void Release();
 
+  // Lowers the limit, and keeps it close to the timestamps for a moment. So a successor does not
+  // begin seconds ahead of the clock, which would date its first commits too late.
+  void ExpectHandOver();
+
   // The leadership ended: requests that wait, and all later ones, get `reason`.
   void Close(const absl::Status& reason);
 
@@ -107,6 +111,7 @@ class TsoOracle {
   env::Instant last_look_ ABSL_GUARDED_BY(mutex_);
   // Timestamps are below it. Saved; 0 before the first save.
   int64_t limit_ms_ ABSL_GUARDED_BY(mutex_) = 0;
+  env::Instant hands_over_until_ ABSL_GUARDED_BY(mutex_){};
   bool saving_ ABSL_GUARDED_BY(mutex_) = false;
   bool is_held_ ABSL_GUARDED_BY(mutex_) = false;
   std::optional<env::Instant> needed_since_ ABSL_GUARDED_BY(mutex_);

@@ -122,13 +122,19 @@ TEST_F(MetaStateMachineTest, ReservedIdsNeverRepeat) {
   EXPECT_EQ(Run(command)->first_id(), 1001u);
 }
 
-TEST_F(MetaStateMachineTest, TsoLimitNeverGoesDown) {
+TEST_F(MetaStateMachineTest, TsoLimitGoesDownOnlyOnceAllMembersWouldLowerIt) {
   meta::v1::Command command;
   command.mutable_save_tso_limit()->set_limit_ms(500);
   ASSERT_TRUE(Run(command).ok());
   command.mutable_save_tso_limit()->set_limit_ms(400);
   ASSERT_TRUE(Run(command).ok());
   EXPECT_EQ(store_.reader().Cluster()->tso_limit_ms(), 500);
+  meta::v1::Command init;
+  init.mutable_init_cluster()->set_cluster_id(7);
+  init.mutable_init_cluster()->set_cluster_version("0.6.0");
+  ASSERT_TRUE(Run(init).ok());
+  ASSERT_TRUE(Run(command).ok());
+  EXPECT_EQ(store_.reader().Cluster()->tso_limit_ms(), 400);
 }
 
 TEST_F(MetaStateMachineTest, BootstrapsOnce) {

@@ -34,7 +34,7 @@ class TsoOracleTest : public testing::Test {
     while (!pending_.empty()) {
       auto pending = std::exchange(pending_, {});
       for (auto& [limit, done] : pending) {
-        if (status.ok()) saved_limit_ms_ = std::max(saved_limit_ms_, limit);
+        if (status.ok()) saved_limit_ms_ = limit;
         std::move(done)(status);
       }
     }
@@ -64,6 +64,31 @@ TEST_F(TsoOracleTest, NothingIsHandedOutBeforeTheLimitIsSaved) {
   ASSERT_EQ(pending_.size(), 1u);
   CompleteSaves();
   EXPECT_TRUE(answered);
+}
+
+TEST_F(TsoOracleTest, PlannedHandOversKeepTimestampsNearTheClock) {
+  int64_t last_ms = 0;
+  for (int leader = 0; leader < 10; ++leader) {
+    auto oracle = NewLeader();
+    for (int i = 0; i < 60; ++i) {
+      if (i == 40) oracle->ExpectHandOver();
+      const int64_t now_ms = Take(*oracle).value().physical_ms;
+      EXPECT_GT(now_ms, last_ms);
+      EXPECT_LE(now_ms - clock_.WallMillis(), 250);
+      last_ms = now_ms;
+      clock_.Advance(milliseconds(20));
+    }
+  }
+}
+
+TEST_F(TsoOracleTest, TheWindowReturnsAfterAFailedHandOver) {
+  auto oracle = NewLeader();
+  ASSERT_TRUE(Take(*oracle).ok());
+  oracle->ExpectHandOver();
+  CompleteSaves(absl::UnavailableError("leadership is being transferred"));
+  clock_.Advance(seconds(3));
+  const int64_t now_ms = Take(*oracle).value().physical_ms;
+  EXPECT_EQ(saved_limit_ms_, now_ms + kTsoWindowMs);
 }
 
 TEST_F(TsoOracleTest, LogicalIsTheLargestOfTheBatch) {
