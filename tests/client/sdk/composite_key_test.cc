@@ -46,6 +46,44 @@ TEST(CompositeKeyTest, TheFormatIsStableAndTheSameForAllIntegers) {
   EXPECT_LT(EncodeKey(INT64_MAX), EncodeKey(UINT64_MAX));
 }
 
+TEST(CompositeKeyTest, WideIntegersKeepAllBitsAndTheirOrder) {
+  const __int128_t big = __int128_t{1} << 64;
+  const __int128_t ascending[] = {
+      -big * 4, -big,       __int128_t{INT64_MIN} - 1, INT64_MIN, -1, 0, big - 1, big,
+      big + 7,  2 * big + 7};
+  std::string previous;
+  for (const __int128_t number : ascending) {
+    const std::string key = EncodeKey(number, "x");
+    EXPECT_LT(previous, key);
+    EXPECT_TRUE((*DecodeKey<__int128_t, std::string>(key) == std::tuple(number, "x")));
+    previous = key;
+  }
+  const std::string greatest = EncodeKey(~__uint128_t{0});
+  EXPECT_EQ(greatest, "\x15" + std::string(16, '\xff'));
+  EXPECT_TRUE(std::get<0>(*DecodeKey<__uint128_t>(greatest)) == ~__uint128_t{0});
+  EXPECT_FALSE(DecodeKey<__int128_t>(greatest).ok());
+  EXPECT_FALSE(DecodeKey<__uint128_t>(EncodeKey(-1)).ok());
+  EXPECT_FALSE(DecodeKey<uint64_t>(EncodeKey(big)).ok());
+  EXPECT_EQ(EncodeKey(__uint128_t{UINT64_MAX}, __int128_t{-7}), EncodeKey(UINT64_MAX, -7));
+  EXPECT_EQ(EncodeKey(-2), "\x13" + std::string(7, '\xff') + "\xfe");
+}
+
+template <typename Part>
+concept IsAccepted = requires(Part& part) {
+  EncodeKey("a", part, 1);
+  RangeOfParts(part);
+};
+
+TEST(CompositeKeyTest, AnArrayOfCharactersDoesNotEndAtAZero) {
+  EXPECT_EQ(EncodeKey("a\0b"), EncodeKey(std::string("a\0b", 3)));
+  const char unterminated[] = {'\0', 'a'};
+  EXPECT_EQ(EncodeKey(unterminated), EncodeKey(std::string("\0a", 2)));
+  const char padded[8] = "ab";
+  EXPECT_EQ(EncodeKey(padded, ""), EncodeKey(std::string("ab"), std::string()));
+  EXPECT_TRUE(IsAccepted<char*>);
+  EXPECT_FALSE(IsAccepted<char[8]>);
+}
+
 TEST(CompositeKeyTest, OtherKeysAreRefused) {
   EXPECT_FALSE(DecodeKey<uint8_t>(EncodeKey(256)).ok());
   EXPECT_FALSE(DecodeKey<uint64_t>(EncodeKey(-1)).ok());
