@@ -1,5 +1,7 @@
 #include "client/cli/cli.h"
 
+#include <spdlog/fmt/fmt.h>
+
 #include <CLI/App.hpp>
 #include <CLI/Config.hpp>
 #include <CLI/Formatter.hpp>
@@ -8,9 +10,12 @@
 #include <memory>
 #include <sstream>
 
+#include "absl/strings/numbers.h"
 #include "client/cli/command.h"
 #include "client/cli/global_options.h"
 #include "client/cli/help.h"
+#include "client/cli/option_values.h"
+#include "common/base/abridged.h"
 #include "common/base/bytes.h"
 
 namespace flotilla::cli {
@@ -44,12 +49,38 @@ std::string RemoveGuards(std::string text) {
   return text;
 }
 
-// The options of `app` and of all commands below it take guarded arguments.
-void TakeGuardedArguments(CLI::App& app) {
-  for (CLI::Option* const option : app.get_options()) {
-    if (option->get_items_expected_max() > 0) option->transform(RemoveGuards);
+// An unset shell variable yields an empty value, which must not select a default. These take keys,
+// values or arguments of another program, which are checked where they are used. An empty
+// --groups-claim removes the claim.
+constexpr std::string_view kMayBeEmpty[] = {"key",       "keys",         "value",
+                                            "surplus",   "--put",        "--expect",
+                                            "--pd-flag", "--store-flag", "--groups-claim"};
+
+// CLI11 reads -1 as the greatest unsigned number, also a number that is too large, and 010 as 8.
+template <typename Number>
+std::string ReadDecimal(std::string& text) {
+  Number number = 0;
+  if (!absl::SimpleAtoi(text, &number)) {
+    if (text.empty()) return "the value is empty";
+    return fmt::format("'{}' is not a whole number{}", text,
+                       std::is_signed_v<Number> ? " of 64 bits" : " from 0 to 2^64-1");
   }
-  for (CLI::App* const command : app.get_subcommands(nullptr)) TakeGuardedArguments(*command);
+  text = std::to_string(number);
+  return "";
+}
+
+// Adds what holds for the values of all options of `app` and of the commands below it. A transform
+// runs before the earlier ones, a check after them.
+void AddCommonRules(CLI::App& app) {
+  for (CLI::Option* const option : app.get_options()) {
+    if (option->get_items_expected_max() == 0) continue;
+    const std::string type = option->get_type_name();
+    if (type.starts_with("UINT")) option->transform(CLI::Validator(ReadDecimal<uint64_t>, ""));
+    if (type.starts_with("INT")) option->transform(CLI::Validator(ReadDecimal<int64_t>, ""));
+    option->transform(RemoveGuards);
+    if (std::ranges::count(kMayBeEmpty, option->get_name()) == 0) option->check(NotEmpty());
+  }
+  for (CLI::App* const command : app.get_subcommands(nullptr)) AddCommonRules(*command);
 }
 
 void DeclareAll(CommandTree& tree) {
@@ -107,7 +138,7 @@ ExitCode OnParseError(const CLI::App& app, const CLI::ParseError& error, const C
   }
   std::ostringstream message;
   const bool is_help = app.exit(error, console.out, message) == 0;
-  console.err << RemoveGuards(message.str());
+  console.err << Abridged(RemoveGuards(message.str()));
   return is_help ? ExitCode::kOk : ExitCode::kUsage;
 }
 
@@ -123,7 +154,7 @@ ExitCode RunLine(const std::vector<std::string>& arguments, const CliEnvironment
   UseOwnHelp(app);
   CommandTree tree(app);
   DeclareAll(tree);
-  TakeGuardedArguments(app);
+  AddCommonRules(app);
 
   Console console = environment.console;
   // CLI11 takes the arguments from the last to the first.
@@ -151,7 +182,7 @@ ExitCode RunLine(const std::vector<std::string>& arguments, const CliEnvironment
     console.err << app.help();
     return ExitCode::kUsage;
   }
-  if (const absl::Status status = global.Check(app); !status.ok()) {
+  if (const absl::Status status = global.Check(app, environment); !status.ok()) {
     return Print(console, Misuse(std::string(FromAbsl(status.message()))));
   }
   const client::ClientOptions client_options = global.ToClientOptions(environment);

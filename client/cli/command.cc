@@ -8,6 +8,7 @@
 
 #include "client/cli/option_values.h"
 #include "client/sdk/range/range_source.h"
+#include "common/base/abridged.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 
@@ -58,7 +59,7 @@ ExitCode Print(const Console& console, const Result& result) {
   } else if (!result.json.is_null()) {
     console.out << toolkit::DumpJson(result.json) << '\n';
   }
-  if (!result.complaint.empty()) console.err << "flotilla: " << result.complaint << '\n';
+  if (!result.complaint.empty()) console.err << "flotilla: " << Abridged(result.complaint) << '\n';
   return result.code;
 }
 

@@ -12,6 +12,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "client/toolkit/table.h"
+#include "common/base/abridged.h"
 #include "common/base/bytes.h"
 #include "flotilla/client/raw_client.h"
 #include "flotilla/client/txn_error.h"
@@ -56,7 +57,7 @@ Json TxnErrorToJson(const client::TxnError& error) {
 Json ErrorToJson(const absl::Status& status) {
   const std::string code =
       client::IsUndetermined(status) ? "UNDETERMINED" : absl::StatusCodeToString(status.code());
-  const std::string message(FromAbsl(status.message()));
+  const std::string message = Abridged(FromAbsl(status.message()));
   Json error{{"code", code}, {"message", IsUtf8(message) ? message : toolkit::ToText(message)}};
   if (const auto details = client::TxnErrorOf(status)) error["txn"] = TxnErrorToJson(*details);
   return {{"error", std::move(error)}};
@@ -86,7 +87,7 @@ ExitCode Console::Fail(const absl::Status& status) const {
 
 ExitCode Console::Explain(const absl::Status& status) const {
   err << "flotilla: " << (client::IsUndetermined(status) ? "undetermined: " : "")
-      << FromAbsl(status.message()) << '\n';
+      << Abridged(FromAbsl(status.message())) << '\n';
   return ExitCodeOf(status);
 }
 

@@ -227,7 +227,7 @@ client::ClientOptions GlobalOptions::ToClientOptions(const CliEnvironment& envir
   return options;
 }
 
-absl::Status GlobalOptions::Check(const CLI::App& root) const {
+absl::Status GlobalOptions::Check(const CLI::App& root, const CliEnvironment& environment) const {
   std::string path;
   const CLI::App* command = &root;
   while (!command->get_subcommands().empty()) {
@@ -252,6 +252,11 @@ absl::Status GlobalOptions::Check(const CLI::App& root) const {
   if (api_version == 1 && root.count("--keyspace") > 0) {
     return absl::InvalidArgumentError(
         "--keyspace needs --api-version 2: plain keys of API version 1 belong to no keyspace");
+  }
+  const bool asks_pd = (scope.honours & kProtocol) != 0 && path != "up";
+  if (asks_pd && pd.empty() && environment.get_variable("FLOTILLA_PD") == "") {
+    return absl::InvalidArgumentError(
+        "FLOTILLA_PD is empty: set it to PD's addresses, or unset it");
   }
   return absl::OkStatus();
 }

@@ -31,7 +31,7 @@ struct GlobalOptions {
   void Declare(CLI::App& root);
   // InvalidArgument, with the reason: the parsed line has an option that its command would ignore.
   // Defaults from the environment or from a shell's own command line are never refused.
-  absl::Status Check(const CLI::App& root) const;
+  absl::Status Check(const CLI::App& root, const CliEnvironment& environment) const;
   client::ClientOptions ToClientOptions(const CliEnvironment& environment) const;
 };
 

@@ -104,7 +104,7 @@ CLI::Option* TakeNumberFrom(CLI::Option* option, int min) {
 
 CLI::Validator NotEmpty() {
   const auto check = [](const std::string& text) -> std::string {
-    return text.empty() ? "the value is empty" : "";
+    return text.empty() ? "the value is empty; for a default, omit the option" : "";
   };
   return CLI::Validator(check, "");
 }

@@ -46,9 +46,7 @@ class WebCommand final : public Command {
     app.add_option("--listen", options_.listen,
                    "Address to listen on; other than loopback, it requires TLS and tokens")
         ->capture_default_str();
-    // An unset shell variable must not turn the login off.
-    AddTokenFileOption(app, options_.tokens, "Require login with the tokens of this file")
-        ->check([](const std::string& path) { return path.empty() ? "the path is empty" : ""; });
+    AddTokenFileOption(app, options_.tokens, "Require login with the tokens of this file");
     app.add_option("--https-cert", options_.https_cert, "PEM file of the listener's certificate")
         ->type_name(kFileType);
     app.add_option("--https-key", options_.https_key, "PEM file of the listener's private key")

@@ -107,7 +107,7 @@ int main(int argc, char** argv) {
     std::cerr << "usage: flotilla_job_queue JOBS [URI]\n";
     return 2;
   }
-  const auto connection = Connection::Open(argc == 3 ? argv[2] : "");
+  const auto connection = Connection::Open(argc == 3 ? argv[2] : "flotilla:");
   const absl::Status status = connection.ok() ? Work(**connection, jobs) : connection.status();
   if (status.ok()) std::cout << jobs << " jobs are done\n";
   if (!status.ok()) std::cerr << status << '\n';

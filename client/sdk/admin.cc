@@ -15,6 +15,7 @@
 #include "client/sdk/range/range_calls.h"
 #include "client/sdk/region_op.h"
 #include "client/sdk/txn/await.h"
+#include "common/base/abridged.h"
 #include "common/base/status_macros.h"
 #include "common/pdclient/waiter.h"
 #include "common/rpc/detours.h"
@@ -312,10 +313,12 @@ absl::StatusOr<std::vector<keyspacepb::KeyspaceMeta>> Admin::Keyspaces() {
 }
 
 absl::StatusOr<keyspacepb::KeyspaceMeta> Admin::KeyspaceByName(std::string_view name) {
+  // PD would return the default keyspace, as the public protocol demands.
+  if (name.empty()) return absl::InvalidArgumentError("the name of the keyspace is empty");
   absl::StatusOr<keyspacepb::KeyspaceMeta> keyspace =
       WaitForPd<keyspacepb::KeyspaceMeta>(pd_, &PdClient::LoadKeyspace, name);
   if (!absl::IsNotFound(keyspace.status())) return keyspace;
-  return absl::NotFoundError(fmt::format("there is no keyspace {}", name));
+  return absl::NotFoundError(fmt::format("there is no keyspace {}", Abridged(name)));
 }
 
 absl::StatusOr<keyspacepb::KeyspaceMeta> Admin::CreateKeyspace(

@@ -84,7 +84,8 @@ ClientOptions WithParsedAddresses(ClientOptions options, absl::Status* status) {
     *status = absl::InvalidArgumentError(
         fmt::format("PD address {}", FromAbsl(addresses.status().message())));
   } else if (addresses->empty()) {
-    *status = absl::InvalidArgumentError("no PD address is given");
+    *status =
+        absl::InvalidArgumentError("no PD address is given: the option or FLOTILLA_PD is empty");
   } else {
     for (const config::Address& address : *addresses) {
       options.pd_addresses.push_back(address.ToString());

@@ -1,6 +1,7 @@
 // libflotilla-sqlite: registers the VFS "flotilla" in any program that uses SQLite
 // (docs/using/sql.md).
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <sqlite3.h>
 
 #include <chrono>
@@ -16,6 +17,7 @@
 #include "client/sql/database_file.h"
 #include "common/base/status_macros.h"
 #include "common/errors/errors.h"
+#include "flotilla/client/uri.h"
 
 // It keeps the header from defining macros, which need a global variable.
 #define SQLITE_CORE
@@ -159,8 +161,14 @@ class Extension {
     if (api_.uri_boolean(name, "nolock", 0) != 0 || api_.uri_boolean(name, "immutable", 0) != 0) {
       return absl::InvalidArgumentError("nolock and immutable are not supported: use mode=ro");
     }
-    client::ClientOptions settings;
-    if (std::string pd = Setting(name, "pd", "FLOTILLA_PD"); !pd.empty()) {
+    for (const char* parameter : {"pd", "keyspace", "api_version"}) {
+      const char* const value = api_.uri_parameter(name, parameter);
+      if (value == nullptr || *value != '\0') continue;
+      return absl::InvalidArgumentError(
+          fmt::format("the parameter {} is empty; for the default, omit it", parameter));
+    }
+    client::ClientOptions settings = client::OptionsFromEnvironment();
+    if (std::string pd = Setting(name, "pd", nullptr); !pd.empty()) {
       settings.pd_addresses = {std::move(pd)};
     }
     if (std::string keyspace = Setting(name, "keyspace", nullptr); !keyspace.empty()) {
@@ -216,7 +224,7 @@ class Extension {
   absl::Status Connect(const client::ClientOptions& settings, const char* name,
                        DatabaseFile::Options& options) {
     const std::string key = fmt::format(
-        "{}\n{}\n{}\n{}\n{}\n{}\n{}\n{}\n{}", settings.pd_addresses.front(), settings.zone,
+        "{}\n{}\n{}\n{}\n{}\n{}\n{}\n{}\n{}", fmt::join(settings.pd_addresses, ","), settings.zone,
         settings.keyspace, static_cast<int>(settings.api_version), settings.tls.ca,
         settings.tls.cert, settings.tls.key, settings.token, settings.token_file);
     MutexLock lock(mutex_);

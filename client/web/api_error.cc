@@ -2,6 +2,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "common/base/abridged.h"
 #include "common/base/bytes.h"
 #include "flotilla/client/raw_client.h"
 #include "flotilla/client/txn_error.h"
@@ -79,7 +80,7 @@ std::string QuoteJson(std::string_view text) {
 
 std::string ApiError::ToJson() const {
   std::string json =
-      R"({"error":{"code":)" + QuoteJson(code) + R"(,"message":)" + QuoteJson(message);
+      R"({"error":{"code":)" + QuoteJson(code) + R"(,"message":)" + QuoteJson(Abridged(message));
   for (const auto& [name, value] : details) json += "," + QuoteJson(name) + ":" + value;
   return json + "}}";
 }

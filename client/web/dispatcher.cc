@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <exception>
 #include <functional>
 #include <map>
@@ -73,8 +74,16 @@ std::optional<ApiError> RefusalOfHeaders(const http::Message& head, const Route&
   return std::nullopt;
 }
 
-// Changes of the cluster have their arguments in the path and the body.
+// These select data. An unset variable yields an empty value, which must not select the default.
+constexpr std::string_view kSelectors[] = {"keyspace", "db", "prefix", "start", "end", "cursor"};
+
 absl::Status CheckQuery(const http::Parameters& query, const Route& route) {
+  for (const auto& [name, value] : query) {
+    if (!value.empty() || std::ranges::count(kSelectors, name) == 0) continue;
+    return absl::InvalidArgumentError(
+        fmt::format("the parameter {} is empty; for the default, omit it", name));
+  }
+  // Changes of the cluster have their arguments in the path and the body.
   if (route.role != Role::kAdmin || IsRead(route.method) || query.empty()) return absl::OkStatus();
   if (query.size() == 1 && query.front().first == "keyspace") return absl::OkStatus();
   return absl::InvalidArgumentError("this request takes no parameter but one keyspace");

@@ -2,6 +2,8 @@
 
 #include <string>
 
+#include "common/base/abridged.h"
+#include "common/base/bytes.h"
 #include "common/rpc/channel.h"
 
 namespace flotilla::rpc {
@@ -14,7 +16,8 @@ constexpr char kNotExecutedKey[] = "flotilla-not-executed";
 
 grpc::Status ToGrpc(const absl::Status& status) {
   if (status.ok()) return grpc::Status::OK;
-  return grpc::Status(static_cast<grpc::StatusCode>(status.code()), std::string(status.message()));
+  return grpc::Status(static_cast<grpc::StatusCode>(status.code()),
+                      Abridged(FromAbsl(status.message())));
 }
 
 void TellNotExecuted(grpc::ServerContext& context) {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "common/base/abridged.h"
 #include "common/base/bytes.h"
 #include "common/errors/region_error.h"
 
@@ -73,7 +74,7 @@ std::shared_ptr<LeaderState> RequestGuard::EnterWithRegions(const pdpb::RequestH
 
 void SetHeaderError(pdpb::ResponseHeader* header, pdpb::ErrorType type, std::string_view message) {
   header->mutable_error()->set_type(type);
-  header->mutable_error()->set_message(std::string(message));
+  header->mutable_error()->set_message(Abridged(message));
 }
 
 void FinishWithError(const absl::Status& status, pdpb::ResponseHeader* header, rpc::Done done) {

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "common/base/abridged.h"
 #include "common/base/bytes.h"
 #include "common/rpc/caller_check.h"
 #include "pd/api/request_guard.h"
@@ -68,7 +69,7 @@ void GlobalConfigApi::Load(const pdpb::LoadGlobalConfigRequest& request,
         keys_->FindWithGroups(KeyOf(request.config_path(), name), "");
     if (found.empty()) {
       item->mutable_error()->set_type(pdpb::GLOBAL_CONFIG_NOT_FOUND);
-      item->mutable_error()->set_message(absl::StrCat("key ", name, " not found"));
+      item->mutable_error()->set_message(absl::StrCat("key ", Abridged(name), " not found"));
     } else {
       item->set_payload(std::move(*found.front().mutable_value()));
     }

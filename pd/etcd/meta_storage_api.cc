@@ -5,6 +5,8 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "common/base/abridged.h"
+#include "common/base/bytes.h"
 #include "common/errors/region_error.h"
 #include "common/rpc/caller_check.h"
 #include "pd/meta/meta_keys.h"
@@ -17,7 +19,7 @@ constexpr std::string_view kControllerKey = "resource_group/controller";
 void SetError(const absl::Status& status, meta_storagepb::ErrorType type,
               meta_storagepb::ResponseHeader* header) {
   header->mutable_error()->set_type(type);
-  header->mutable_error()->set_message(std::string(status.message()));
+  header->mutable_error()->set_message(Abridged(FromAbsl(status.message())));
 }
 
 // A refusal of the request itself goes into the header; an error that another member or a retry may

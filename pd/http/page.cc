@@ -7,6 +7,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "common/base/abridged.h"
 #include "common/base/bytes.h"
 #include "pd/meta/meta_reader.h"
 
@@ -75,7 +76,8 @@ http::Response Say(int status, std::string_view text) {
 }
 
 http::Response Outcome(const absl::Status& status, std::string_view text) {
-  return status.ok() ? Say(200, text) : Say(HttpStatusOf(status), FromAbsl(status.message()));
+  return status.ok() ? Say(200, text)
+                     : Say(HttpStatusOf(status), Abridged(FromAbsl(status.message())));
 }
 
 http::Response NotFoundPage() {

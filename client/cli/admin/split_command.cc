@@ -58,19 +58,18 @@ class SplitCommand final : public ResultCommand {
     auto* words = app.add_option("keys", words_, "Keys at which to split; each starts a region");
     auto* keys = app.add_option("--key", keys_, "The same, for keys that look like a region's id");
     auto* id = app.add_option("--id", id_, "Region to halve, or to split at the given keys");
-    auto* prefix =
-        app.add_option("--prefix", prefix_, "Cut the keys that begin with this into parts")
-            ->excludes(words, keys, id);
-    app.add_option(
-           "--parts", parts_,
-           "Number of parts for --id or --prefix. All keys are read, so that each part gets "
-           "as many")
-        ->check(CLI::Range(uint64_t{2}, client::kMaxSplitParts))
-        ->capture_default_str()
-        ->excludes(words, keys);
+    app.add_option("--prefix", prefix_, "Cut the keys that begin with this into parts")
+        ->excludes(words, keys, id);
+    parts_option_ = app.add_option("--parts", parts_,
+                                   "Number of parts for --id, --prefix or else the whole keyspace. "
+                                   "All keys are read, so "
+                                   "that each part gets as many")
+                        ->check(CLI::Range(uint64_t{2}, client::kMaxSplitParts))
+                        ->capture_default_str()
+                        ->excludes(words, keys);
     app.add_option("--alphabet", alphabet_,
                    "Read no keys, but assume that these characters follow the prefix equally often")
-        ->needs(prefix);
+        ->excludes(words, keys, id);
     AddExamples(app, {"region split m t", "region split --id 147",
                       "region split --prefix orders/ --parts 16",
                       "region split --prefix users/ --parts 16 --alphabet 0-9a-f"});
@@ -78,7 +77,10 @@ class SplitCommand final : public ResultCommand {
 
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     if (words_.empty() && keys_.empty() && !id_ && !prefix_) {
-      return Misuse("give keys to split at, --id to halve a region, or --prefix with --parts");
+      if (parts_option_->empty()) {
+        return Misuse("give keys to split at, --id to halve a region, or --prefix with --parts");
+      }
+      prefix_ = "";
     }
     for (const auto* texts : {&words_, &keys_}) {
       if (std::ranges::count(*texts, "") > 0)
@@ -212,6 +214,7 @@ class SplitCommand final : public ResultCommand {
   std::optional<std::string> prefix_;
   std::optional<std::string> alphabet_;
   uint64_t parts_ = 2;
+  const CLI::Option* parts_option_ = nullptr;
   client::Admin* admin_ = nullptr;
   client::RegionAdmin* regions_ = nullptr;
 };

@@ -100,10 +100,6 @@ class DeleteCommand final : public ResultCommand {
   void Declare(CLI::App& app) override {
     app.add_option("keys", keys_, "Keys");
     range_.Declare(app);
-    // An unset shell variable must not widen the range.
-    for (const char* name : {"--start", "--end", "--prefix"}) {
-      RefuseEmptyValue(app.get_option(name), "omit an open bound, or pass --all for all keys");
-    }
     start_ = app.get_option("--start");
     end_ = app.get_option("--end");
     app.add_flag("--all", all_, "Delete all raw keys of the keyspace, or all transactional ones");

@@ -33,7 +33,7 @@ class DumpCommand final : public ResultCommand {
     auto* output =
         app.add_option("--output", output_,
                        "Output file, replaced once the dump is complete; default: standard output");
-    RefuseEmptyValue(output->type_name(kFileType), "name a file, or - for standard output");
+    output->type_name(kFileType);
     DeclareAtOption(app, at_);
     hint_.Declare(app);
     AddExamples(app, {"kv dump --transactional --format jsonl --output backup.jsonl"});

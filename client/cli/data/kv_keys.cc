@@ -48,13 +48,6 @@ void DeclareAtOption(CLI::App& app, client::Timestamp& timestamp) {
   AddAtOption(app, timestamp, "With --transactional: read the keys as of");
 }
 
-void RefuseEmptyValue(CLI::Option* option, const std::string& advice) {
-  const auto check = [advice](const std::string& text) {
-    return text.empty() ? "it is empty; " + advice : "";
-  };
-  option->check(CLI::Validator(check, ""));
-}
-
 absl::StatusOr<KeyView> KeyView::Open(const CommandContext& context, Options options) {
   KeyView view;
   ASSIGN_OR_RETURN(view.raw_, context.session.raw());

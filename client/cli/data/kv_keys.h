@@ -27,8 +27,6 @@ inline constexpr char kAtNeedsTxn[] = "--at needs --transactional: raw keys have
 
 // --at, which sets `timestamp`.
 void DeclareAtOption(CLI::App& app, client::Timestamp& timestamp);
-// An empty value, as of an unset shell variable, is a usage error that ends with `advice`.
-void RefuseEmptyValue(CLI::Option* option, const std::string& advice);
 
 void DeclareDeleteCommand(CommandTree& tree, CLI::App& kv);
 

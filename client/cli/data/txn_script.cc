@@ -127,6 +127,7 @@ class StatementParser {
         if (++i == words.size()) return Wrong(name + " needs a value");
         value = words[i];
       }
+      if (!is_flag && value.empty()) return Wrong(name + " is empty; for the default, omit it");
       if (!options_.emplace(name, std::move(value)).second) return Wrong(name + " is given twice");
     }
     // As in SQL. Reading the keys "for" and "update" instead would silently take no lock.

@@ -45,9 +45,10 @@ absl::StatusOr<Operation> ParseRangeOperation(const Json& json, const KeyRules& 
     ASSIGN_OR_RETURN(*bound, bytes);
     // One more than a key, for the bound that follows a key.
     if (bound->size() > rules.max_bytes + 1) return InvalidAt(name, rules.CheckKey(*bound));
-    // A variable that is empty by mistake must not widen a deletion.
-    if (!is_scan && bound->empty()) {
-      return absl::InvalidArgumentError(fmt::format("\"{}\" of delete_range is empty", name));
+    // A variable that is empty by mistake must not widen the range.
+    if (bound->empty()) {
+      return absl::InvalidArgumentError(
+          fmt::format("\"{}\" of {} is empty", name, is_scan ? "scan" : "delete_range"));
     }
   }
   if (!is_scan && (json.contains("limit") || (prefix + range.start + range.end).empty())) {

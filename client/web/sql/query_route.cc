@@ -2,6 +2,7 @@
 // kind of request.
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <atomic>
 #include <memory>
 #include <nlohmann/json.hpp>
@@ -47,6 +48,11 @@ absl::Status TakeMember(const std::string& name, const Json& value, QueryRequest
                         http::Parameters& range) {
   constexpr int64_t kMaxTimeoutSeconds = 3600;
   constexpr int64_t kMaxConcurrency = 16;
+  if (value.is_string() ? value.get_ref<const std::string&>().empty()
+                        : value.is_array() && std::count(value.begin(), value.end(), "") > 0) {
+    return query::InField(name,
+                          absl::InvalidArgumentError("it is empty; for the default, omit it"));
+  }
   client::Query& query = request.query;
   const std::pair<const char*, std::string*> lists[] = {
       {"select", &query.select},     {"group_by", &query.group_by},

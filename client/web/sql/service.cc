@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/cleanup/cleanup.h"
+#include "common/base/abridged.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::web::rqlite {
@@ -46,7 +47,8 @@ void Refuse(Call& call, const absl::Status& status) {
     return Answer(call, {.body = FailureOf("undetermined: " + error.message)});
   }
   const bool is_passing = sql::IsBusy(status) || sql::ResultCodeOf(status) == SQLITE_NOMEM;
-  Answer(call, {is_passing ? 503 : error.status, error.message, "text/plain; charset=utf-8"});
+  Answer(call,
+         {is_passing ? 503 : error.status, Abridged(error.message), "text/plain; charset=utf-8"});
 }
 
 struct Service::Entry {

@@ -57,9 +57,28 @@ TEST_F(MistakesTest, OptionsWorkAtZeroOrAreRefusedByName) {
   EXPECT_TRUE(Connect(options).ok());
   for (const std::string name :
        {"timeout", "request_timeout", "connect_timeout", "max_in_flight"}) {
-    const std::string uri = "flotilla://?" + name + (name == "max_in_flight" ? "=0" : "=0s");
+    const std::string uri = "flotilla:?" + name + (name == "max_in_flight" ? "=0" : "=0s");
     EXPECT_THAT(Connect(Must(ParseUri(uri, options_))).status(),
                 Fails(Code::kInvalidArgument, "::" + name + " is 0"));
+  }
+}
+
+TEST_F(MistakesTest, AnEmptyNameDoesNotSelectTheDefaultKeyspace) {
+  const auto is_refused = Fails(Code::kInvalidArgument, "keyspace is empty");
+  EXPECT_THAT(connection_->Raw("").status(), is_refused);
+  EXPECT_THAT(connection_->Transactions("").status(), is_refused);
+  EXPECT_THAT(connection_->admin().SplitEvenly(KeySet::Raw(""), {}, 2), is_refused);
+  ClientOptions options = options_;
+  options.keyspace = "";
+  EXPECT_THAT(Connect(options).status(), is_refused);
+}
+
+TEST_F(MistakesTest, AnErrorOfPdDoesNotRepeatAHugeName) {
+  const std::string name(1 << 20, 'x');
+  for (const absl::Status& status :
+       {connection_->Raw(name).status(), connection_->admin().CreateKeyspace(name)}) {
+    EXPECT_FALSE(status.ok());
+    EXPECT_LT(status.message().size(), 1000u);
   }
 }
 

@@ -203,10 +203,41 @@ TEST(GlobalOptionsTest, EachCommandRefusesWhatItDoesNotHonour) {
   }
 }
 
+TEST(GlobalOptionsTest, AnEmptyVariableDoesNotSelectTheDefaultCluster) {
+  testing::CliHarness cli;
+  cli.variables()["FLOTILLA_PD"] = "";
+  EXPECT_THAT(cli.Run({"kv", "put", "k", "v"}).err, HasSubstr("FLOTILLA_PD is empty"));
+  EXPECT_EQ(cli.Run({"--pd", "a:1", "kv", "put", "k", ""}).code, ExitCode::kOk);
+}
+
+TEST(GlobalOptionsTest, ALeadingZeroDoesNotMakeANumberOctal) {
+  EXPECT_THAT(testing::CliHarness().Run({"region", "show", "0777"}).err, HasSubstr("777"));
+}
+
+TEST(GlobalOptionsTest, AnErrorDoesNotRepeatAHugeName) {
+  const std::string name(1 << 20, 'x');
+  for (const auto& words : std::vector<std::vector<std::string>>{{"kv", "scan", "--limit", name},
+                                                                 {"sql", "--db", name, "SELECT 1"},
+                                                                 {"kv", "scan", name}}) {
+    const testing::CliResult result = testing::CliHarness().Run(words);
+    EXPECT_NE(result.code, ExitCode::kOk);
+    EXPECT_LT(result.err.size(), 1000u) << words[1];
+  }
+}
+
 TEST(GlobalOptionsTest, OptionsThatWouldHaveNoEffectAreRefused) {
   constexpr std::pair<const char*, const char*> kLines[] = {
       {"--api-version 1 --keyspace DEFAULT kv get k", "belong to no keyspace"},
       {"--pd '' kv delete --all", "--pd: the value is empty"},
+      {"--keyspace '' kv delete --all", "--keyspace: the value is empty"},
+      {"restore /dev/null/x --keyspace= --replace", "--keyspace: the value is empty"},
+      {"kv dump --prefix ''", "--prefix: the value is empty"},
+      {"keyspace delete ''", "name: the value is empty"},
+      {"sql --db '' 'SELECT 1'", "--db: the value is empty"},
+      {"region list --limit ''", "--limit: the value is empty"},
+      {"region list --limit -1", "'-1' is not a whole number from 0"},
+      {"region split --id -1", "'-1' is not a whole number from 0"},
+      {"region show 18446744073709551616", "is not a whole number from 0"},
       {"--pd= --json kv delete --all", "--pd: the value is empty"},
       {"lock resolve --end= --start=a", "--end: the value is empty"},
       {"kv scan --json=", "--json"},

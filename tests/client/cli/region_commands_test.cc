@@ -73,6 +73,11 @@ TEST_F(RegionCommandsTest, ANumberIsNeverMisreadInSilence) {
   EXPECT_EQ(cli_.Run({"region", "split", "x", "--parts", "3"}).code, ExitCode::kUsage);
 }
 
+TEST_F(RegionCommandsTest, PartsWithoutAPrefixCutTheWholeKeyspace) {
+  EXPECT_EQ(cli_.Run({"region", "split", "--parts", "2", "--alphabet", "ab"}).code, ExitCode::kOk);
+  EXPECT_THAT(Starts(), ElementsAre("", "b"));
+}
+
 TEST_F(RegionCommandsTest, TheListSelectsByStorePrefixAndState) {
   cli_.cluster().AddStore(4);
   for (const char* key : {"f", "m", "t"}) cli_.cluster().Split(key);

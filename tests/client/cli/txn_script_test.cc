@@ -91,6 +91,7 @@ TEST(TxnScriptTest, ErrorsNameTheLineAndTheCause) {
       {"delete a -- keep b", "comments start with #"},
       {"delete a; delete b", "one statement a line"},
       {"scan --limit", "--limit needs a value"},
+      {"scan --prefix ''", "--prefix is empty"},
       {"scan --limit -1", "not a number of rows"},
       {"scan --start b --end a --reverse", "lower bound"},
       {"begin pesimistic", "unexpected 'pesimistic'"},

@@ -92,7 +92,9 @@ TEST_F(BoundaryTest, ErrorsKeepTheirMeaning) {
 TEST(ConnectTest, RefusesWrongOptionsAtOnce) {
   ClientOptions options;
   options.pd_addresses = {};
-  EXPECT_EQ(Connect(options).status(), absl::InvalidArgumentError("no PD address is given"));
+  EXPECT_EQ(
+      Connect(options).status(),
+      absl::InvalidArgumentError("no PD address is given: the option or FLOTILLA_PD is empty"));
   options.pd_addresses = {"127.0.0.1:1", "pd:99999"};
   EXPECT_THAT(Connect(options).status().ToString(), HasSubstr("pd:99999"));
   options.pd_addresses = {"https://127.0.0.1:1"};

@@ -25,18 +25,24 @@ TEST(UriTest, TheEnvironmentGivesTheRestAndACredentialReplacesTheOtherKind) {
   const ClientOptions given =
       OptionsFromEnvironment([](const char* name) { return std::string(name + 9); });
   EXPECT_EQ(std::tie(given.token, given.tls.ca, given.tls.cert), std::tuple("TOKEN", "CA", ""));
-  const ClientOptions options = *ParseUri("flotilla:///?tls_cert=c&tls_key=k", given);
+  const ClientOptions options = *ParseUri("flotilla:?tls_cert=c&tls_key=k", given);
   EXPECT_THAT(options.pd_addresses, ::testing::ElementsAre("PD"));
   EXPECT_EQ(options.keyspace, "DEFAULT");
   EXPECT_EQ(options.token + options.token_file + options.tls.cert, "c");
-  EXPECT_EQ(ParseUri("flotilla://?token_file=f", options)->tls.cert, "");
+  EXPECT_EQ(ParseUri("flotilla:?token_file=f", options)->tls.cert, "");
   EXPECT_EQ(ParseUri("flotilla://pd/orders/")->keyspace, "orders");
+  EXPECT_EQ(ParseUri("flotilla:/orders", given)->keyspace, "orders");
 }
 
 TEST(UriTest, AnErrorNamesThePartButNoValue) {
   for (const auto& [uri, text] : {std::pair("http://a", "scheme"),
                                   {"flotilla://me:secret@a", "user"},
                                   {"flotilla://a/%4", "keyspace"},
+                                  {"", "scheme"},
+                                  {"flotilla:a", "scheme"},
+                                  {"flotilla://a/", "keyspace is empty"},
+                                  {"flotilla://a/?timeout=1s", "keyspace is empty"},
+                                  {"flotilla:///orders", "host is empty"},
                                   {"flotilla://a?token=secret", "give token_file"},
                                   {"flotilla://a?word=secret", "'word' does not exist"},
                                   {"flotilla://a?timeout=5", "with a unit"},

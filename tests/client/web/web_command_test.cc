@@ -81,7 +81,7 @@ TEST(WebCommandTest, OtherAddressesThanLoopbackRequireTlsAndTokens) {
       {{"--insecure", "--tokens", pki.Path("missing")}, "missing"},
       {{"--insecure", "--tokens", files.cert}, "line 1: "},
       {{"--insecure", "--tokens", pki.Path("fifo")}, "is a pipe"},
-      {{"--insecure", "--tokens", ""}, "the path is empty"},
+      {{"--insecure", "--tokens", ""}, "--tokens: the value is empty"},
       {{"--insecure", "--allow-host", "a b"}, "--allow-host"},
       {{"--insecure", "--allow-origin", "*"}, "is not an origin"},
       {{"--insecure", "--allow-origin", "app.example.com"}, "is not an origin"},

@@ -295,6 +295,9 @@ TEST(WebServerTest, TheCacheOfClientsIsBoundedAndEvictsOnlyUnusedOnes) {
   };
   EXPECT_EQ(put("nope").ErrorMessage(), "there is no keyspace nope");
   EXPECT_EQ(put("").status, 400);
+  for (const std::string name : {"db", "prefix", "start", "end", "cursor"}) {
+    EXPECT_THAT(put("a&" + name + "=").ErrorMessage(), HasSubstr(name + " is empty"));
+  }
   EXPECT_EQ(put("%ff").status, 400);
   const auto held = backend.OpenAndWait("DEFAULT").value();
   auto other = backend.OpenAndWait("a").value();

@@ -28,7 +28,8 @@ function keyList(update) {
     if (!prefix) return;
     const serial = ++latest;
     const cursor = cursors[cursors.length - 1];
-    const scan = { prefix: prefix.hex, limit: String(PAGE_KEYS), keys_only: "true" };
+    const range = prefix.hex && { prefix: prefix.hex };
+    const scan = { ...range, limit: String(PAGE_KEYS), keys_only: "true" };
     const url = dataUrl({ ...prefix, hex: "" }, cursor ? { ...scan, cursor } : scan);
     const loaded = await request("GET", url).then(({ items, cursor: next }) =>
       ({ keys: items.map((/** @type {{key_hex: string}} */ item) => item.key_hex), next }),

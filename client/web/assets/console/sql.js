@@ -65,7 +65,8 @@ async function runStatement(post, place) {
 async function runQuery(post, { mode, keyspace }) {
   const isByHand = mode === "map";
   const controls = isByHand ? [parts[0], map, reduce] : parts;
-  const texts = Object.fromEntries(controls.map(({ name, value }) => [name, value]));
+  const texts = Object.fromEntries(
+    controls.filter(({ value }) => value).map(({ name, value }) => [name, value]));
   if (isByHand && !map.value.trim()) return errorNote("Type a map statement first.");
   const most = isByHand || !limit.value ? undefined : Number(limit.value);
   const body = {
@@ -89,7 +90,7 @@ async function runQuery(post, { mode, keyspace }) {
     const { message, details } = error;
     const control = controls.find(({ name }) => name === details.member);
     if (!control) throw error;
-    return errorAt(message, control, texts[control.name], Number(details.offset || 0));
+    return errorAt(message, control, texts[control.name] || "", Number(details.offset || 0));
   }
 }
 

@@ -43,7 +43,7 @@ class BatchTest : public ::testing::Test {
 
 TEST_F(BatchTest, AScanSelectsByPrefixBoundsAndLimit) {
   for (const auto& [members, expected] :
-       {std::pair(R"("prefix": "")", "a=1@10 b/1=2@20 b/2=3@30 c=4@40 end"),
+       {std::pair(R"("limit": 9)", "a=1@10 b/1=2@20 b/2=3@30 c=4@40 end"),
         {R"("prefix": "b/", "limit": 2)", "b/1=2@20 b/2=3@30 end"},
         {R"("prefix": "b/", "limit": 1)", "b/1=2@20 more"},
         {R"("prefix": "b/", "start_hex": "622f3100")", "b/2=3@30 end"},
@@ -106,6 +106,7 @@ TEST_F(BatchTest, InvalidRangesAreRefused) {
        {std::pair(R"("delete_range")", "needs a prefix or a bound"),
         {R"("delete_range", "prefix": "")", R"("prefix" of delete_range is empty)"},
         {R"("delete_range", "start": "a", "end_hex": "")", R"("end" of delete_range is empty)"},
+        {R"("scan", "prefix": "")", R"("prefix" of scan is empty)"},
         {R"("delete_range", "prefix": "a", "limit": 1)", "takes no limit"},
         {R"("delete_range", "prefix": null)", "prefix"},
         {R"("delete_range", "key": "a")", R"(unknown member "key")"},

@@ -6,6 +6,7 @@
 #include <chrono>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -51,10 +52,14 @@ struct StoreInfo {
 
 // The raw or the transactional keys of a keyspace. Without a name it is that of the connection.
 struct KeySet {
-  static KeySet Raw(std::string keyspace = "") { return {std::move(keyspace), false}; }
-  static KeySet Transactional(std::string keyspace = "") { return {std::move(keyspace), true}; }
+  static KeySet Raw(std::optional<std::string> keyspace = {}) {
+    return {std::move(keyspace), false};
+  }
+  static KeySet Transactional(std::optional<std::string> keyspace = {}) {
+    return {std::move(keyspace), true};
+  }
 
-  std::string keyspace;
+  std::optional<std::string> keyspace;
   bool is_transactional = false;
 };
 
@@ -181,7 +186,7 @@ class AdminClient {
     boundary::AdminRequest request{
         command,
         {texts.data(), texts.size(), arguments.numbers.data(), arguments.numbers.size()},
-        internal::View(keys.keyspace.empty() ? keyspace_ : keys.keyspace),
+        internal::View(keys.keyspace ? *keys.keyspace : keyspace_),
         keys.is_transactional,
         wait_.count()};
     request.on_row = [](void* context, const boundary::Fields* fields) {

@@ -57,9 +57,9 @@ class Connection {
     connection->client_ = *client;
     return connection;
   }
-  // The variables FLOTILLA_PD and their like give what the URI leaves out (uri.h). So an empty one
-  // connects as the `flotilla` command does.
-  static absl::StatusOr<std::unique_ptr<Connection>> Open(std::string_view uri = "",
+  // The variables FLOTILLA_PD and their like give what the URI leaves out (uri.h). So without one
+  // it connects as the `flotilla` command does.
+  static absl::StatusOr<std::unique_ptr<Connection>> Open(std::string_view uri = "flotilla:",
                                                           OperationHook hook = {}) {
     const absl::StatusOr<ClientOptions> options = ParseUri(uri, OptionsFromEnvironment());
     if (!options.ok()) return options.status();
@@ -75,9 +75,11 @@ class Connection {
 
   // Without a name, they open the keyspace of the options. Each call asks PD, so keep the result,
   // which lives as long as the connection. NotFound: there is no such keyspace.
-  absl::StatusOr<RawClient*> Raw(const std::string& keyspace = "") {
+  // InvalidArgument: the name is empty.
+  absl::StatusOr<RawClient*> Raw() { return Raw(keyspace_); }
+  absl::StatusOr<RawClient*> Raw(const std::string& keyspace) {
     absl::Status failure;
-    const boundary::Bytes name = internal::View(keyspace.empty() ? keyspace_ : keyspace);
+    const boundary::Bytes name = internal::View(keyspace);
     boundary::Client* const keys =
         boundary::flotilla_client_v1_open_raw(client_, &name, internal::KeepStatus, &failure);
     if (keys == nullptr) return failure;
@@ -86,9 +88,10 @@ class Connection {
     return raw_.try_emplace(raw->core(), std::move(raw)).first->second.get();
   }
   // FailedPrecondition: the keyspace is partitioned by hash.
-  absl::StatusOr<TxnClient*> Transactions(const std::string& keyspace = "") {
+  absl::StatusOr<TxnClient*> Transactions() { return Transactions(keyspace_); }
+  absl::StatusOr<TxnClient*> Transactions(const std::string& keyspace) {
     absl::Status failure;
-    const boundary::Bytes name = internal::View(keyspace.empty() ? keyspace_ : keyspace);
+    const boundary::Bytes name = internal::View(keyspace);
     boundary::TxnEngine* const engine = boundary::flotilla_client_v1_open_transactions(
         client_, &name, internal::KeepStatus, &failure);
     if (engine == nullptr) return failure;

@@ -1,7 +1,8 @@
 // ClientOptions from the environment, and from a URI:
 //
-//   flotilla://HOST[:PORT][,HOST[:PORT]...][/KEYSPACE][?NAME=VALUE[&NAME=VALUE...]]
+//   flotilla:[//HOST[:PORT][,HOST[:PORT]...]][/KEYSPACE][?NAME=VALUE[&NAME=VALUE...]]
 //
+// Hosts and keyspace may be left out, but not be empty: an unset variable must not select others.
 // The names are those of ClientOptions' members, with tls_ca, tls_cert and tls_key for the files.
 // Times have a unit: ms, s, m or h. `api_version` is 1 or 2, and `transport` batch or unary. %XX
 // stands for a byte. A token is refused, because URIs get into logs: name its token_file.
@@ -118,6 +119,28 @@ inline absl::Status BadUri(std::string_view part, const std::string& problem) {
   return absl::InvalidArgumentError("the URI's " + std::string(part) + " " + problem);
 }
 
+// `path` is what lies between the scheme and the options.
+inline absl::Status SetHostsAndKeyspace(ClientOptions& options, std::string_view path) {
+  if (path.starts_with("//")) {
+    const std::string_view hosts = path.substr(2, path.find('/', 2) - 2);
+    path.remove_prefix(2 + hosts.size());
+    if (hosts.find('@') != hosts.npos) {
+      return BadUri("user", "is not supported: give token_file, or tls_cert and tls_key");
+    }
+    options.pd_addresses = SplitAddresses(hosts);
+    if (options.pd_addresses.empty()) return BadUri("host", "is empty: name one, or omit the //");
+  }
+  if (path.empty()) return absl::OkStatus();
+  if (!path.starts_with('/')) return BadUri("scheme", "must be flotilla://");
+  path.remove_prefix(1);
+  if (path.ends_with('/')) path.remove_suffix(1);
+  const std::optional<std::string> keyspace = DecodePercents(path);
+  if (!keyspace) return BadUri("keyspace", "has a % without two hexadecimal digits");
+  if (keyspace->empty()) return BadUri("keyspace", "is empty: name one, or omit the /");
+  options.keyspace = *keyspace;
+  return absl::OkStatus();
+}
+
 }  // namespace internal
 
 // Reads FLOTILLA_PD, FLOTILLA_CA, FLOTILLA_CERT, FLOTILLA_KEY, FLOTILLA_TOKEN, FLOTILLA_TOKEN_FILE
@@ -138,37 +161,32 @@ inline ClientOptions OptionsFromEnvironment(absl::FunctionRef<std::string(const 
   options.zone = variable("FLOTILLA_ZONE");
   return options;
 }
+// With an empty FLOTILLA_PD there is no address, so that connecting fails.
 inline ClientOptions OptionsFromEnvironment() {
-  return OptionsFromEnvironment([](const char* name) {
+  ClientOptions options = OptionsFromEnvironment([](const char* name) {
     const char* const value = std::getenv(name);
     return std::string(value == nullptr ? "" : value);
   });
+  const char* const pd = std::getenv("FLOTILLA_PD");
+  if (pd != nullptr && *pd == '\0') options.pd_addresses.clear();
+  return options;
 }
 
-// Returns `options` with what `uri` says; an empty one says nothing. A credential in it replaces
+// Returns `options` with what `uri` says; "flotilla:" says nothing. A credential in it replaces
 // one of the other kind. InvalidArgument names the part that is wrong.
 inline absl::StatusOr<ClientOptions> ParseUri(std::string_view uri, ClientOptions options = {}) {
-  constexpr std::string_view kScheme = "flotilla://";
-  if (uri.empty()) return options;
+  constexpr std::string_view kScheme = "flotilla:";
   if (!uri.starts_with(kScheme)) return internal::BadUri("scheme", "must be flotilla://");
   uri.remove_prefix(kScheme.size());
-  std::string_view path = internal::TakeUntil(uri, '?');
-  const std::string_view hosts = internal::TakeUntil(path, '/');
-  if (hosts.find('@') != hosts.npos) {
-    return internal::BadUri("user", "is not supported: give token_file, or tls_cert and tls_key");
-  }
-  if (!hosts.empty()) options.pd_addresses = internal::SplitAddresses(hosts);
-  if (path.ends_with('/')) path.remove_suffix(1);
-  const std::optional<std::string> keyspace = internal::DecodePercents(path);
-  if (!keyspace) return internal::BadUri("keyspace", "has a % without two hexadecimal digits");
-  if (!keyspace->empty()) options.keyspace = *keyspace;
+  absl::Status status = internal::SetHostsAndKeyspace(options, internal::TakeUntil(uri, '?'));
+  if (!status.ok()) return status;
   bool has_token = false;
   bool has_certificate = false;
   while (!uri.empty()) {
     std::string_view text = internal::TakeUntil(uri, '&');
     if (text.empty()) continue;
     const std::string_view name = internal::TakeUntil(text, '=');
-    const std::string part = "option '" + std::string(name) + "'";
+    const std::string part = "option '" + std::string(name.substr(0, 100)) + "'";
     if (name == "token") return internal::BadUri(part, "is not supported: give token_file");
     const std::optional<std::string> value = internal::DecodePercents(text);
     if (!value) return internal::BadUri(part, "has a % without two hexadecimal digits");
