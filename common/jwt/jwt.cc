@@ -105,6 +105,33 @@ bool CanVerify(json_t* key) {
   return parsed != nullptr && (type == "EC" || EVP_PKEY_bits(parsed.get()) >= kMinRsaBits);
 }
 
+// The keys of a set, or the one key. They belong to `given`.
+std::vector<json_t*> KeysOf(json_t* given) {
+  const json_t* const list = json_object_get(given, "keys");
+  if (list == nullptr) return {given};
+  std::vector<json_t*> keys(json_array_size(list));
+  for (size_t i = 0; i < keys.size(); ++i) keys[i] = json_array_get(list, i);
+  return keys;
+}
+
+bool IsSecret(const json_t* key) {
+  return json_object_get(key, "d") != nullptr || json_object_get(key, "k") != nullptr;
+}
+
+// Certificate chains are most of a provider's set, and are not used, so this removes them.
+std::string CompactKey(json_t* key) {
+  constexpr size_t kForm = JSON_COMPACT | JSON_SORT_KEYS;
+  json_object_del(key, "x5c");
+  std::string compact(json_dumpb(key, nullptr, 0, kForm), ' ');
+  json_dumpb(key, compact.data(), compact.size(), kForm);
+  return compact;
+}
+
+// The keys are sorted, because some providers list them in another order each time.
+std::string SetOfKeys(const std::set<std::string>& keys) {
+  return absl::StrCat(R"({"keys":[)", absl::StrJoin(keys, ","), "]}");
+}
+
 bool IsSignedBy(const std::vector<std::string>& parts, const json_t* header,
                 const auth::v1::Issuer& issuer) {
   const JsonPtr signed_text(json_pack("{s:s,s:s,s:s}", "protected", parts[0].c_str(), "payload",
@@ -133,28 +160,36 @@ absl::StatusOr<std::string> SigningKeysIn(std::string_view text) {
   if (!json_is_object(given.get())) {
     return absl::InvalidArgumentError(R"(the keys are no JWK set, which is {"keys":[...]})");
   }
-  const json_t* const list = json_object_get(given.get(), "keys");
-  // They are sorted, because some providers list them in another order each time.
   std::set<std::string> usable;
-  for (size_t i = 0; i < (list == nullptr ? 1 : json_array_size(list)); ++i) {
-    json_t* const key = list == nullptr ? given.get() : json_array_get(list, i);
-    if (json_object_get(key, "d") != nullptr || json_object_get(key, "k") != nullptr) {
+  for (json_t* const key : KeysOf(given.get())) {
+    if (IsSecret(key)) {
       return absl::InvalidArgumentError("the set holds a secret key: give only public ones");
     }
-    // Certificate chains are most of a provider's set, and are not used.
-    json_object_del(key, "x5c");
-    if (!CanVerify(key)) continue;
-    constexpr size_t kForm = JSON_COMPACT | JSON_SORT_KEYS;
-    std::string compact(json_dumpb(key, nullptr, 0, kForm), ' ');
-    json_dumpb(key, compact.data(), compact.size(), kForm);
-    usable.insert(std::move(compact));
+    if (CanVerify(key)) usable.insert(CompactKey(key));
   }
   if (usable.empty()) {
     return absl::InvalidArgumentError(
         absl::StrCat("the set has no key for signatures with ECDSA, or with RSA of at least ",
                      kMinRsaBits, " bits"));
   }
-  return absl::StrCat(R"({"keys":[)", absl::StrJoin(usable, ","), "]}");
+  return SetOfKeys(usable);
+}
+
+std::string WithoutWithdrawnKeys(const std::string& known, std::string_view text) {
+  const JsonPtr given = Parse(text);
+  // A provider's error page withdraws nothing.
+  if (json_object_get(given.get(), "keys") == nullptr && TextIn(given.get(), "kty").empty()) {
+    return known;
+  }
+  std::set<std::string> listed;
+  for (json_t* const key : KeysOf(given.get())) listed.insert(CompactKey(key));
+  const JsonPtr before = Parse(known);
+  std::set<std::string> kept;
+  for (json_t* const key : KeysOf(before.get())) {
+    if (std::string compact = CompactKey(key); listed.contains(compact))
+      kept.insert(std::move(compact));
+  }
+  return SetOfKeys(kept);
 }
 
 absl::StatusOr<std::string> JwksUriIn(std::string_view configuration, const std::string& issuer) {

@@ -15,6 +15,9 @@ namespace flotilla::jwt {
 // The keys of a JWK set, or the one key, that can verify signatures, as a compact set.
 // InvalidArgument: there is none, or the text holds a secret.
 absl::StatusOr<std::string> SigningKeysIn(std::string_view text);
+// The keys of `known`, a result of SigningKeysIn, that the provider's set `text` still lists, even
+// if that set cannot be used as a whole. If `text` is no set, all of them.
+std::string WithoutWithdrawnKeys(const std::string& known, std::string_view text);
 
 // The place of the keys in the OpenID configuration of the issuer with this URL.
 absl::StatusOr<std::string> JwksUriIn(std::string_view configuration, const std::string& issuer);

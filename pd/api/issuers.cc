@@ -157,14 +157,14 @@ const auth::v1::Issuer* IssuerKeys::ChooseDue(const auth::v1::Head& head) {
   return chosen;
 }
 
-absl::StatusOr<std::string> IssuerKeys::FetchKeys(const auth::v1::Issuer& issuer) const {
+absl::StatusOr<std::string> IssuerKeys::FetchSet(const auth::v1::Issuer& issuer) const {
   ASSIGN_OR_RETURN(std::string page, fetch_(FirstUrlOf(issuer), issuer.source().ca()));
   if (issuer.source().jwks_uri().empty()) {
     ASSIGN_OR_RETURN(const std::string uri, jwt::JwksUriIn(page, issuer.url()));
     RETURN_IF_ERROR(CheckKeysUrl(uri, /*allows_loopback=*/issuer.url().starts_with("http://")));
     ASSIGN_OR_RETURN(page, fetch_(uri, issuer.source().ca()));
   }
-  return UsableKeysIn(page);
+  return page;
 }
 
 bool IssuerKeys::RunOnce() {
@@ -175,9 +175,11 @@ bool IssuerKeys::RunOnce() {
   const std::shared_ptr<const auth::v1::State> state = directory_->state();
   const auth::v1::Issuer* const issuer = ChooseDue(state->head());
   if (issuer == nullptr) return false;
-  const absl::StatusOr<std::string> keys = FetchKeys(*issuer);
+  const absl::StatusOr<std::string> set = FetchSet(*issuer);
+  const absl::StatusOr<std::string> keys = set.ok() ? UsableKeysIn(*set) : set;
   auth::v1::Issuer fetched = *issuer;
-  if (keys.ok()) fetched.set_keys(*keys);
+  if (set.ok())
+    fetched.set_keys(keys.ok() ? *keys : jwt::WithoutWithdrawnKeys(issuer->keys(), *set));
   {
     MutexLock lock(mutex_);
     Attempt& last = attempts_[issuer->name()];

@@ -67,7 +67,7 @@ class IssuerKeys final : public env::Stage {
 
   // The issuer that has been due for the longest time, or null.
   const auth::v1::Issuer* ChooseDue(const auth::v1::Head& head);
-  absl::StatusOr<std::string> FetchKeys(const auth::v1::Issuer& issuer) const;
+  absl::StatusOr<std::string> FetchSet(const auth::v1::Issuer& issuer) const;
 
   const Leadership* const leadership_;
   MetaStore* const store_;

@@ -332,6 +332,25 @@ TEST_F(PdIssuerTest, KeysFollowTheProviderAndOutlastItsFailures) {
               AllOf(HasSubstr("second"), Not(HasSubstr("first")), Not(HasSubstr("error"))));
 }
 
+TEST_F(PdIssuerTest, ASetThatCannotBeUsedStillWithdrawsKeys) {
+  const std::string secret = R"({"kty":"oct","k":"AQAB"})";
+  for (const std::string& set :
+       {std::string(R"({"keys":[]})"), std::string(R"({"keys":null})"), secret,
+        std::string(R"({"keys":[{"kty":"OKP"},7]})"), Key(std::string(40'000, 'x'))}) {
+    keys_ = Key("first");
+    ASSERT_THAT(After(IssuerKeys::kInterval), HasSubstr("first"));
+    keys_ = set;
+    EXPECT_THAT(After(IssuerKeys::kInterval), AllOf(Not(HasSubstr("first")), HasSubstr("error")))
+        << set.substr(0, 80);
+  }
+  keys_ = absl::StrCat(R"({"keys":[)", Key("first"), ",", Key("second"), "]}");
+  After(IssuerKeys::kInterval);
+  keys_ = R"({"error":"busy"})";
+  EXPECT_THAT(After(IssuerKeys::kInterval), AllOf(HasSubstr("first"), HasSubstr("second")));
+  keys_ = absl::StrCat(R"({"keys":[)", secret, ",", Key("second"), "]}");
+  EXPECT_THAT(After(IssuerKeys::kInterval), AllOf(Not(HasSubstr("first")), HasSubstr("second")));
+}
+
 TEST_F(PdIssuerTest, UnknownKeysCauseFewFetchesAndOnlyOnTheLeader) {
   for (int i = 0; i < 30; ++i) {
     Call(api_, &AuthApi::Follow, FromText<auth::v1::FollowRequest>("wants_keys: true"));
