@@ -5,6 +5,7 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 #include "common/crypt/ciphers.h"
 #include "common/env/child_process.h"
@@ -15,16 +16,15 @@ namespace {
 
 constexpr std::chrono::seconds kCommandTimeLimit{20};
 
+// If the source `may_recover`, its failure is one after which a process manager tries again.
 absl::StatusOr<std::vector<MasterKey>> MasterKeysIn(absl::StatusOr<std::string> content,
-                                                    const std::string& source) {
+                                                    const std::string& source, bool may_recover) {
   const absl::StatusOr<std::vector<std::string>> secrets =
       content.ok() ? crypt::ParseKeys(*std::move(content)) : content.status();
   if (!secrets.ok()) {
-    // A process manager should try again, because a key service may come back.
-    return absl::Status(absl::IsUnavailable(secrets.status())
-                            ? absl::StatusCode::kUnavailable
-                            : absl::StatusCode::kFailedPrecondition,
-                        absl::StrCat(source, ": ", secrets.status().message()));
+    return absl::Status(
+        may_recover ? absl::StatusCode::kUnavailable : absl::StatusCode::kFailedPrecondition,
+        absl::StrCat(source, ": ", secrets.status().message()));
   }
   std::vector<MasterKey> keys;
   for (const std::string& secret : *secrets) {
@@ -39,9 +39,12 @@ absl::StatusOr<std::vector<MasterKey>> MasterKeysIn(absl::StatusOr<std::string> 
 
 absl::StatusOr<std::vector<MasterKey>> ReadKeyFile(const env::FileSystem& files,
                                                    const std::string& path) {
-  if (!files.Exists(path))
-    return absl::FailedPreconditionError("encryption.key-file: there is no " + path);
-  return MasterKeysIn(env::ReadFile(files, path, crypt::kMaxKeyFileBytes), "encryption.key-file");
+  absl::StatusOr<std::string> content = files.Exists(path)
+                                            ? env::ReadFile(files, path, crypt::kMaxKeyFileBytes)
+                                            : absl::NotFoundError("there is no " + path);
+  // After a boot, its volume may not be mounted yet, or an agent may not have filled it.
+  const bool is_early = !content.ok() || Trimmed(*content, " \t\r\n").empty();
+  return MasterKeysIn(std::move(content), "encryption.key-file", is_early);
 }
 
 absl::StatusOr<std::vector<MasterKey>> RunKeyCommand(const std::string& command,
@@ -50,7 +53,8 @@ absl::StatusOr<std::vector<MasterKey>> RunKeyCommand(const std::string& command,
       command, {kCommandTimeLimit, crypt::kMaxKeyFileBytes, /*closes_other_files=*/true},
       [&stopped] { return stopped.load(); });
   if (absl::IsCancelled(output.status())) output = absl::UnavailableError("the server is stopping");
-  return MasterKeysIn(std::move(output), "encryption.key-command");
+  // A pipeline ends with 0 also if its key service has failed, and then prints anything.
+  return MasterKeysIn(std::move(output), "encryption.key-command", /*may_recover=*/true);
 }
 
 absl::StatusOr<MasterKey> NewVaultKey(Vault& vault) {

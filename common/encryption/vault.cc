@@ -33,9 +33,12 @@ absl::StatusOr<std::string> VaultToken(const std::string& path) {
   if (text.ok()) text = DecodeText(*std::move(text));
   const std::string token(text.ok() ? Trimmed(*text, " \t\r\n") : "");
   if (!token.empty() && std::ranges::all_of(token, absl::ascii_isgraph)) return token;
-  return absl::FailedPreconditionError(fmt::format(
-      "encryption.vault-token-file: {}",
-      text.ok() ? path + " does not hold one token" : FromAbsl(text.status().message())));
+  // After a boot, Vault's agent may not have written the file yet.
+  return absl::Status(
+      token.empty() ? absl::StatusCode::kUnavailable : absl::StatusCode::kFailedPrecondition,
+      fmt::format("encryption.vault-token-file: {}", text.ok()
+                                                         ? path + " does not hold one token"
+                                                         : FromAbsl(text.status().message())));
 }
 
 // The token and the key must not cross the network in plaintext.
@@ -69,20 +72,27 @@ struct Vault::Answer : curl::Response {
     if (status != 200 || !value.is_number_unsigned()) return std::nullopt;
     return std::chrono::seconds(std::min<uint64_t>(value.get<uint64_t>(), INT32_MAX));
   }
-  bool IsRedirection() const { return status == 301 || status == 302 || status == 307; }
+  bool IsRedirection() const {
+    return status == 301 || status == 302 || status == 307 || status == 308;
+  }
   // During an election, standbys may redirect to each other.
   bool MayPass() const {
-    return status >= 500 || status == 429 || status == 412 || IsRedirection();
+    return status >= 500 || status == 429 || status == 412 || status == 408 || IsRedirection();
+  }
+  absl::StatusCode code() const {
+    if (MayPass()) return absl::StatusCode::kUnavailable;
+    // The token may have expired while the machine was off. A later start finds the agent's new
+    // one.
+    if (status == 401 || status == 403) return absl::StatusCode::kPermissionDenied;
+    return absl::StatusCode::kFailedPrecondition;
   }
   // Vault's reason is left out if it repeats the `secret` of the request.
   absl::Status Failure(const std::string& wanted, const std::string& secret) const {
     std::string reason = TextAt("/errors/0");
     if (reason.empty() || reason.find(secret) != reason.npos) reason = "no " + wanted;
     std::ranges::replace_if(reason, absl::ascii_iscntrl, ' ');
-    return absl::Status(
-        MayPass() ? absl::StatusCode::kUnavailable : absl::StatusCode::kFailedPrecondition,
-        fmt::format("Vault at {} has answered with status {}: {}", url, status,
-                    reason.substr(0, 300)));
+    return absl::Status(code(), fmt::format("Vault at {} has answered with status {}: {}", url,
+                                            status, reason.substr(0, 300)));
   }
 
   std::string url;

@@ -24,7 +24,8 @@ class Vault {
       : options_(options), stopped_(stopped) {}
 
   // Returns Vault's ciphertext, "vault:vVERSION:...". Unavailable: Vault does not answer, is sealed
-  // or is busy. FailedPrecondition: it refuses.
+  // or is busy, or there is no token yet. PermissionDenied: it refuses the token.
+  // FailedPrecondition: it refuses the request.
   absl::StatusOr<std::string> Wrap(const std::string& key);
   absl::StatusOr<std::string> Unwrap(const std::string& wrapped);
 

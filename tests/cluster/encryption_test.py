@@ -351,9 +351,14 @@ class VaultTest(WithKeys):
             self.assertEqual(store.metric("flotilla_encryption_vault_retries_total"), 2)
         store.stop()
         vault.retry_after = 3600
-        for status, attempts, code in (503, 3, 1), (429, 1, 1), (403, 1, REFUSED):
+        for status, attempts, code in (503, 3, 1), (429, 1, 1), (403, 1, 1), (400, 1, REFUSED):
             vault.troubles, vault.calls = [status] * 4, []
             self.assertEqual((cluster.refusal(store, *options).returncode, len(vault.calls)), (code, attempts))
+        for withhold_token in lambda: self.token.write_text(""), self.token.unlink:
+            withhold_token()
+            refused = cluster.refusal(store, *options)
+            self.assertEqual(refused.returncode, 1, refused.stderr)
+            self.assertIn("encryption.vault-token-file", refused.stderr)
 
     def test_a_standby_may_redirect_once_but_not_from_tls_to_plaintext(self) -> None:
         standby = self.new_vault()

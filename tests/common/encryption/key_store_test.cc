@@ -55,8 +55,6 @@ TEST_F(KeyStoreTest, AWrongOrMissingKeyIsRefusedAndIsNoDamage) {
   expect_refusal("add the right one");
   SetKeyFile(KeyLine('b').substr(3));
   expect_refusal("a key has 32 bytes");
-  options_.key_file = "etc/none";
-  expect_refusal("encryption.key-file");
   options_.key_file = "";
   expect_refusal("give it with --encryption.key-file");
   EXPECT_EQ(Keys(), before);
@@ -65,6 +63,21 @@ TEST_F(KeyStoreTest, AWrongOrMissingKeyIsRefusedAndIsNoDamage) {
   options_.key_file = "etc/key";
   SetKeyFile(KeyLine('a'));
   expect_refusal("KEYS of the data directory is missing");
+}
+
+TEST_F(KeyStoreTest, ASourceThatIsNotReadyIsNoRefusal) {
+  WriteSecret();
+  const std::string before = Keys();
+  SetKeyFile("\n");
+  EXPECT_TRUE(absl::IsUnavailable(Open().status()));
+  options_.key_file = "etc/none";
+  EXPECT_THAT(Open().status().ToString(), AllOf(HasSubstr("UNAVAILABLE"), HasSubstr("etc/none")));
+  options_.key_file = "";
+  for (const char* command : {"false | cat", "echo null"}) {
+    options_.key_command = command;
+    EXPECT_TRUE(absl::IsUnavailable(Open().status())) << command;
+  }
+  EXPECT_EQ(Keys(), before);
 }
 
 TEST_F(KeyStoreTest, DamageToKeysIsNoWrongKey) {
