@@ -5,7 +5,8 @@ install(FILES deploy/systemd/flotilla-pd.service deploy/systemd/flotilla-store.s
   deploy/systemd/flotilla-web.service
   DESTINATION lib/systemd/system COMPONENT service EXCLUDE_FROM_ALL)
 install(FILES deploy/systemd/pd.toml deploy/systemd/store.toml deploy/systemd/web.env
-  DESTINATION /etc/flotilla COMPONENT service EXCLUDE_FROM_ALL)
+  DESTINATION share/flotilla/systemd COMPONENT service EXCLUDE_FROM_ALL)
+install(PROGRAMS deploy/systemd/set-up DESTINATION share/flotilla/systemd COMPONENT service EXCLUDE_FROM_ALL)
 install(FILES LICENSE DESTINATION share/doc/flotilla RENAME copyright COMPONENT service EXCLUDE_FROM_ALL)
 if(FLOTILLA_ROCKSDB_COPYRIGHT)
   install(FILES ${FLOTILLA_ROCKSDB_COPYRIGHT} DESTINATION share/doc/flotilla/rocksdb COMPONENT programs)
@@ -52,7 +53,6 @@ set(CPACK_DEBIAN_SERVERS_PACKAGE_NAME flotilla)
 set(CPACK_DEBIAN_SERVERS_PACKAGE_SECTION database)
 set(CPACK_COMPONENT_SERVERS_DESCRIPTION "distributed key-value store that speaks the TiKV protocol")
 set(CPACK_DEBIAN_SERVERS_PACKAGE_CONTROL_EXTRA
-  ${PROJECT_SOURCE_DIR}/deploy/debian/conffiles
   ${PROJECT_SOURCE_DIR}/deploy/debian/postinst
   ${PROJECT_SOURCE_DIR}/deploy/debian/postrm
   ${PROJECT_SOURCE_DIR}/deploy/debian/prerm)

@@ -185,7 +185,10 @@ ExitCode RunLine(const std::vector<std::string>& arguments, const CliEnvironment
   if (const absl::Status status = global.Check(app, environment); !status.ok()) {
     return Print(console, Misuse(std::string(FromAbsl(status.message()))));
   }
-  const client::ClientOptions client_options = global.ToClientOptions(environment);
+  client::ClientOptions client_options = global.ToClientOptions(environment);
+  // These two work on the cluster in their directory, whatever else runs on this machine.
+  const bool has_own_cluster = app.got_subcommand("up") || app.got_subcommand("down");
+  if (environment.add_credentials && !has_own_cluster) environment.add_credentials(client_options);
   // A line of a shell that names another keyspace or cluster cannot use the shell's session.
   std::unique_ptr<Session> own_session;
   std::unique_ptr<Session>& used =

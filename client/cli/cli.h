@@ -22,6 +22,8 @@ struct CliEnvironment {
   ProcessControl& processes;
   // The value of an environment variable.
   std::function<std::optional<std::string>(const std::string&)> get_variable;
+  // Adds what this machine offers to a command that was given no credentials. It may be null.
+  std::function<void(client::ClientOptions&)> add_credentials = nullptr;
 };
 
 // `arguments`: without the program's name.

@@ -9,6 +9,7 @@
 
 #include "client/cli/cli.h"
 #include "client/cli/local/posix_processes.h"
+#include "client/cli/package_certificate.h"
 #include "client/sdk/cluster_connection.h"
 #include "common/base/log.h"
 #include "common/base/status_macros.h"
@@ -75,18 +76,20 @@ int Main(int argc, char** argv) {
   std::ios::sync_with_stdio(false);
   const env::SystemClock clock;
   PosixProcesses processes;
-  const CliEnvironment environment{{std::cin, std::cout, std::cerr, isatty(STDIN_FILENO) == 1,
-                                    isatty(STDERR_FILENO) == 1, isatty(STDOUT_FILENO) == 1},
-                                   clock,
-                                   [](const client::ClientOptions& options) {
-                                     return std::make_unique<NetworkSession>(options);
-                                   },
-                                   processes,
-                                   [](const std::string& name) -> std::optional<std::string> {
-                                     const char* const value = std::getenv(name.c_str());
-                                     if (value == nullptr) return std::nullopt;
-                                     return std::string(value);
-                                   }};
+  const CliEnvironment environment{
+      {std::cin, std::cout, std::cerr, isatty(STDIN_FILENO) == 1, isatty(STDERR_FILENO) == 1,
+       isatty(STDOUT_FILENO) == 1},
+      clock,
+      [](const client::ClientOptions& options) {
+        return std::make_unique<NetworkSession>(options);
+      },
+      processes,
+      [](const std::string& name) -> std::optional<std::string> {
+        const char* const value = std::getenv(name.c_str());
+        if (value == nullptr) return std::nullopt;
+        return std::string(value);
+      },
+      [](client::ClientOptions& options) { AddPackageCertificate("", options); }};
   const std::vector<std::string> arguments(argv + 1, argv + argc);
   return static_cast<int>(RunCli(arguments, environment));
 }

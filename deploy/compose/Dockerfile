@@ -20,7 +20,8 @@ CMD ["flotilla-alone"]
 
 FROM base AS installed
 COPY build/flotilla_*.deb /tmp/flotilla.deb
-RUN dpkg --install /tmp/flotilla.deb && rm /tmp/flotilla.deb
+# The package makes certificates, whose keys no image may hold.
+RUN dpkg --install /tmp/flotilla.deb && rm -r /tmp/flotilla.deb /etc/flotilla/local-certs
 
 # A copy of the files leaves out the layer with the package.
 FROM scratch AS from-package
@@ -45,5 +46,6 @@ RUN --mount=type=cache,id=flotilla-ccache,target=/ccache --mount=type=cache,id=f
   && cd build && cpack -D 'CPACK_COMPONENTS_ALL=programs;service'
 
 FROM base AS from-source
-RUN --mount=type=bind,from=build,source=/flotilla/build,target=/build dpkg --install /build/flotilla_*.deb
+RUN --mount=type=bind,from=build,source=/flotilla/build,target=/build dpkg --install /build/flotilla_*.deb \
+  && rm -r /etc/flotilla/local-certs
 USER flotilla

@@ -146,6 +146,9 @@ class ComposeTest(unittest.TestCase):
         await_well("after the test")
         self.assertEqual(flotilla("kv", "checksum", "--prefix", "data/"), self.checksum)
 
+    def test_the_image_holds_no_private_key(self) -> None:
+        self.assertEqual(compose("exec", "-T", "--user", "root", "pd1", "find", "/etc/flotilla", "-name", "*.pem"), "")
+
     def test_it_is_healthy_within_a_minute(self):
         self.assertLess(self.healthy_after, 60)
 

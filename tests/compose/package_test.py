@@ -18,11 +18,22 @@ def curl(*arguments):
     return inside("sh", "-c", 'curl --silent --show-error "$@" || true', "curl", *arguments)
 
 
+def settings() -> str:
+    return inside("sh", "-c", "find /etc/flotilla -type f | sort | xargs sha256sum")
+
+
 def token_from(script):
     return re.search(r"flt_\S+", inside("bash", "-ec", script))[0]
 
 
-class PackageTest(unittest.TestCase):
+def as_nobody(*command: str) -> str:
+    """What it prints, also if it fails."""
+    return inside("sh", "-c", 'setpriv --reuid nobody --regid nogroup --clear-groups "$@" 2>&1 || true', "sh", *command)
+
+
+class MachineCase(unittest.TestCase):
+    """The package is at /flotilla.deb, and the libraries that it needs are installed."""
+
     @classmethod
     def setUpClass(cls):
         package = engine.make_package()
@@ -39,6 +50,8 @@ class PackageTest(unittest.TestCase):
         inside("touch", "/ready")
         await_that("systemd is up", lambda: inside("sh", "-c", "systemctl is-system-running || true") in ("running", "degraded"))
 
+
+class PackageTest(MachineCase):
     def test_it_contains_the_patched_engine_and_its_licence(self):
         for program in ("flotilla-store", "flotilla-pd"):
             self.assertRegex(inside(program, "--version"), rf"^{program} [0-9.]+\nstorage engine: RocksDB [0-9.]+ \(built in, ")
@@ -65,6 +78,7 @@ class PackageTest(unittest.TestCase):
         put = ("flotilla", "kv", "put", "greeting", "hello")
         await_that("it takes a write", lambda: inside("sh", "-c", f"{' '.join(put)} || true") == "")
         self.assertEqual(inside("stat", "--format", "%U", "/var/lib/flotilla/store"), "flotilla")
+        self.refuse_other_users()
         inside("systemctl", "reload", "flotilla-store")
 
         def log():
@@ -85,8 +99,17 @@ class PackageTest(unittest.TestCase):
                          ["inactive"] * 3)
         self.assertIn("web-tokens", inside("ls", "/etc/flotilla"))
         inside("dpkg", "--purge", "flotilla")
-        self.assertNotIn("web-tokens", inside("ls", "/etc/flotilla"))
+        self.assertNotRegex(inside("ls", "/etc/flotilla"), "web-tokens|local-certs|toml|env")
         self.assertIn("store", inside("ls", "/var/lib/flotilla"))
+
+    def refuse_other_users(self) -> None:
+        self.assertIn("TLS", as_nobody("flotilla", "--timeout", "3s", "kv", "get", "greeting"))
+        self.assertEqual(as_nobody("find", "/etc/flotilla", "-name", "*-key.pem", "-readable"), "")
+        self.assertEqual(inside("stat", "--format", "%U %a", "/etc/flotilla/local-certs/ca-key.pem"), "root 600")
+        # A cluster of `flotilla up` stays plain beside the package's.
+        inside("bash", "-ec", """flotilla up --pds 1 --stores 1 --data /tmp/plain --port-base 12379 --detach
+                                 flotilla --pd 127.0.0.1:12379 kv put greeting plain
+                                 flotilla down --data /tmp/plain""")
 
     def serve_the_console(self):
         url = "http://127.0.0.1:8379/raw/greeting"
@@ -94,7 +117,9 @@ class PackageTest(unittest.TestCase):
         await_that("it accepts the token", lambda: curl("--oauth2-bearer", token, url) == "hello", 30)
         self.assertIn("UNAUTHENTICATED", curl(url))
         # As in an upgrade.
+        before = settings()
         inside("dpkg", "--install", "/flotilla.deb")
+        self.assertEqual(settings(), before)
         self.assertEqual(inside("systemctl", "is-active", "flotilla-web"), "active")
         inside("systemctl", "restart", "flotilla-web")
         await_that("the token is still valid", lambda: curl("--oauth2-bearer", token, url) == "hello", 30)
@@ -106,13 +131,42 @@ class PackageTest(unittest.TestCase):
             cd ~root
             flotilla cert --dir .
             install -o flotilla -g flotilla -m 0600 {ca,pd,pd-key,store,store-key}.pem /etc/flotilla/
-            sed -i '/^# \[security\]/,$s/^# //' /etc/flotilla/{pd,store}.toml
+            sed -i 's|local-certs/||' /etc/flotilla/{pd,store}.toml
             systemctl start flotilla-pd flotilla-store""")
         script = documented("operating/deployment.md", "cat > /etc/flotilla/web.env").replace(f"{SUBNET}.1", "127.0.0.")
         token = token_from(script)
         request = ("--cacert", "/etc/flotilla/ca.pem", "https://127.0.0.1:8379/raw/greeting")
         await_that("it accepts the token", lambda: curl("--oauth2-bearer", token, *request) == "hello", 60)
         self.assertIn("UNAUTHENTICATED", curl(*request))
+
+
+class UpgradeTest(MachineCase):
+    def test_a_plain_installation_whose_options_were_conffiles_stays_as_it_is(self) -> None:
+        # It is made of this package, so that the previous release need not be compiled.
+        inside("bash", "-ec", r"""
+            dpkg --purge flotilla
+            dpkg-deb --raw-extract /flotilla.deb /old
+            cd /old
+            mkdir -p etc/flotilla
+            for file in pd.toml store.toml web.env; do
+              grep -Ev '^\[security|local-certs' usr/share/flotilla/systemd/$file >etc/flotilla/$file
+              echo /etc/flotilla/$file >>DEBIAN/conffiles
+            done
+            rm DEBIAN/postinst
+            sed -i 's/^Version: .*/Version: 0.5.0/' DEBIAN/control
+            dpkg-deb -Znone --build /old /old.deb
+            dpkg --install /old.deb
+            echo '# The other files were never edited.' >>/etc/flotilla/store.toml
+            touch /etc/flotilla/web-tokens
+            systemctl daemon-reload
+            systemctl enable --now flotilla-pd flotilla-store""")
+        await_that("it takes a write", lambda: as_nobody("flotilla", "kv", "put", "greeting", "hello") == "")
+        before = settings()
+        inside("dpkg", "--install", "/flotilla.deb")
+        self.assertEqual(settings(), before)
+        inside("systemctl", "restart", "flotilla-pd", "flotilla-store")
+        await_that("its clients go on", lambda: as_nobody("flotilla", "kv", "get", "greeting") == "hello")
+        self.assertEqual(inside("flotilla", "kv", "get", "greeting"), "hello")
 
 
 class ClientPackageTest(unittest.TestCase):

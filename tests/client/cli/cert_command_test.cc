@@ -5,10 +5,12 @@
 #include <unistd.h>
 
 #include <filesystem>
+#include <fstream>
 #include <string>
 #include <vector>
 
 #include "client/cli/admin/cert_files.h"
+#include "client/cli/package_certificate.h"
 #include "common/env/posix_file_system.h"
 #include "common/tls/certificate_authority.h"
 #include "common/tls/identity.h"
@@ -67,6 +69,31 @@ TEST_F(CertCommandTest, MakesWhatEveryRoleNeeds) {
   EXPECT_EQ(Hosts("tidb"), Hosts("pd"));
   EXPECT_TRUE(Hosts("client").empty()) << "is no server";
   EXPECT_THAT(made.out, HasSubstr("export FLOTILLA_CA="));
+}
+
+TEST_F(CertCommandTest, ThePackagesCertificateIsOnlyForThePackagesCluster) {
+  const std::string certs = root_ + "/etc/flotilla/local-certs";
+  const auto key_for = [this](client::ClientOptions options) {
+    AddPackageCertificate(root_, options);
+    return options.tls.key;
+  };
+  const auto configure_pd = [this](const char* line) {
+    std::ofstream(root_ + "/etc/flotilla/pd.toml") << "[security]\n" << line << '\n';
+  };
+  ASSERT_EQ(cli_.Run({"cert", "--dir", certs}).code, ExitCode::kOk);
+  configure_pd("ca = '/etc/flotilla/local-certs/ca.pem'  # A comment.");
+  EXPECT_EQ(key_for({}), "") << "its PD has never run";
+  std::filesystem::create_directories(root_ + "/var/lib/flotilla/pd");
+  EXPECT_EQ(key_for({}), KeyPath(certs, "admin"));
+
+  client::ClientOptions elsewhere;
+  elsewhere.pd_addresses = {"127.0.0.1:12379"};
+  EXPECT_EQ(key_for(elsewhere), "");
+  client::ClientOptions as_user;
+  as_user.token = "flt_1";
+  EXPECT_EQ(key_for(as_user), "");
+  configure_pd("# ca = '/etc/flotilla/local-certs/ca.pem'");
+  EXPECT_EQ(key_for({}), "");
 }
 
 TEST_F(CertCommandTest, OverwritesNothingUnlessItIsTold) {
