@@ -18,7 +18,6 @@ data:
     # Runs before each start of a store. It must not keep a store from starting while PD or the API server is away.
     set -euo pipefail
     labels=/var/lib/flotilla/labels.toml
-    
     if [[ -z ${ZONE_LABEL-} ]]; then
       echo "labels = [\"host=$NODE\"]" >"$labels"
     elif object=$(curl --silent --show-error --fail --max-time 10 --cacert /account/ca.crt \
@@ -30,7 +29,6 @@ data:
       # A volume stays in its zone, so the last labels still hold.
       [[ -s $labels ]]
     fi
-    
     # Kubernetes upgrades PD and the stores at the same time, but PD must be first. Its pod 0 is the last to restart.
     release=$(flotilla --version | awk 'NR == 1 { print $2 }')
     pd=("http://${FLOTILLA_PD%%,*}/pd/api/v1/status")

@@ -7,3 +7,8 @@ add_test(NAME helm_hooks_test COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOUR
 set_tests_properties(helm_hooks_test PROPERTIES TIMEOUT 300 LABELS "slow;processes"
   ENVIRONMENT "PYTHONDONTWRITEBYTECODE=1;FLOTILLA_BIN=${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
 add_custom_target(helm_hooks_test DEPENDS flotilla flotilla-pd flotilla-store)
+
+add_test(NAME helm_secrets_test COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/secrets_test.py)
+set_tests_properties(helm_secrets_test PROPERTIES TIMEOUT 300 LABELS "slow;processes"
+  ENVIRONMENT "PYTHONDONTWRITEBYTECODE=1;FLOTILLA_BIN=${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
+add_custom_target(helm_secrets_test DEPENDS flotilla flotilla-pd flotilla-store)

@@ -1,6 +1,6 @@
 """The chart and the manifests on a real node, under a load whose history is checked."""
+import base64
 import contextlib
-import filecmp
 import json
 import os
 import pathlib
@@ -17,6 +17,7 @@ from node import BUILD, ROOT, Node, await_that, build_image, build_images, run
 CHART = "/deploy/helm/flotilla"
 PREVIOUS, PREVIOUS_COMMIT, _ = (ROOT / "tests/upgrade/releases.tsv").read_text().splitlines()[-1].split()
 CURRENT = yaml.safe_load((ROOT / "deploy/helm/flotilla/Chart.yaml").read_text())["appVersion"]
+COMPONENTS = yaml.safe_load((ROOT / "deploy/kubernetes/kustomization.yaml").read_text())["components"]
 PROGRAMS = pathlib.Path(os.environ["FLOTILLA_KUBERNETES"])
 LONGEST_DELAY_SECONDS = 2
 # The delay depends on how the restarts of PD and the stores overlap, so a single round proves little.
@@ -76,14 +77,20 @@ class ClusterCase(unittest.TestCase):
         for workload in workloads:
             self.kubectl("rollout", "status", workload, "--timeout", f"{PATIENCE}s")
 
+    def create_tokens(self) -> None:
+        name = f"{self.namespace}-tokens"
+        run(BUILD / "bin" / "flotilla", "web", "token", "create", "alice", "--role", "admin", "--tokens", files / name)
+        self.kubectl("create", "secret", "generic", "web-tokens", f"--from-file=tokens=/files/{name}")
+
+    def secret(self, name: str, key: str) -> str:
+        return base64.b64decode(json.loads(self.kubectl("get", "secret", name, "--output", "json"))["data"][key]).decode()
+
     def create_tls_secrets(self):
         """As the manual does."""
         folder = files / self.namespace
         hosts = (f"{name}.{self.namespace}.svc" for name in ("*", "*.pd", "*.store"))
         run(BUILD / "bin" / "flotilla", "cert", "--dir", folder, *(f"--host={host}" for host in hosts))
-        run(BUILD / "bin" / "flotilla", "web", "token", "create", "alice", "--role", "admin", "--tokens", folder / "tokens")
         there = f"/files/{self.namespace}"
-        self.kubectl("create", "secret", "generic", "web-tokens", f"--from-file={there}/tokens")
         for role in "pd", "store", "admin", "web", "client":
             self.kubectl("create", "secret", "generic", f"{role}-tls", f"--from-file=ca.crt={there}/ca.pem",
                          f"--from-file=tls.crt={there}/{role}.pem", f"--from-file=tls.key={there}/{role}-key.pem")
@@ -170,12 +177,12 @@ class ClusterCase(unittest.TestCase):
 class ChartTest(ClusterCase):
     def test_day_two_with_tls_users_encryption_and_backups(self):
         self.use_namespace("shop")
-        self.create_tls_secrets()
+        self.create_tokens()
         self.kubectl("create", "secret", "generic", "master-key", f"--from-literal=key={secrets.token_hex(32)}")
         node.apply({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "backups", "namespace": "shop"},
                     "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}})
         grant = {"right": "write", "keyspace": "orders", "prefix": "a $(NAME) $$ '/"}
-        self.install({"tls": {"enabled": True}, "zones": {"enabled": True}, "encryption": {"keySecret": "master-key"},
+        self.install({"zones": {"enabled": True}, "encryption": {"keySecret": "master-key"},
                       "web": {"tokensSecret": "web-tokens", "replicas": 1}, "networkPolicy": {"enabled": True},
                       "store": {"resources": SMALL, "options": {"region-split-keys": 2_000_000}},
                       "keyspaces": [{"name": "orders"}], "users": [{"name": "shop", "grants": [grant]}],
@@ -186,6 +193,7 @@ class ChartTest(ClusterCase):
         self.assertRegex(" ".join(status["notes"]), r"share one host \(node\).*share one zone \(east\)")
         self.assertEqual({server["state"] for server in self.cli("encryption", "status")["servers"]}, {"on"})
         self.assertIn(json.dumps(grant["prefix"]), json.dumps(self.cli("user", "show", "shop")))
+        self.assertIn("BEGIN CERTIFICATE", self.secret("user-shop-tls", "tls.crt"))
         self.assertIn("--memory.budget=512MiB", self.kubectl("get", "pod", "store-0", "--output", "yaml"))
         self.cli("backup", "schedule", "run", "helm")
         self.add_regions()
@@ -235,8 +243,11 @@ class ChartTest(ClusterCase):
 
         def sql(pod, statements):
             return node.run("mariadb", "--host", self.pod(pod)["status"]["podIP"], "--port", 4000, "--user", "root", "--ssl",
+                            f"--password={self.secret('tidb-root', 'password')}",
                             "--skip-column-names", "--show-warnings", "test", "--execute", statements)
 
+        self.assertRaisesRegex(AssertionError, "Access denied", node.run, "mariadb", "--host",
+                               self.pod("tidb-0")["status"]["podIP"], "--port", 4000, "--user", "root", "--execute", "select 1")
         # For such a table, TiDB's servers get the numbers from one of them over its status port.
         sql("tidb-0", "create table t (n int primary key auto_increment, s char) auto_id_cache 1; insert t (s) values ('a')")
         sql("tidb-1", "insert t (s) values ('b'); alter table t add unique index (s); admin check table t")
@@ -262,6 +273,10 @@ class ChartTest(ClusterCase):
         self.install(four)
         self.await_health(3, 4)
         self.cli("kv", "put", "greeting", "hello")
+        certificate = self.secret("pd-tls", "tls.crt")
+        self.assertRaisesRegex(AssertionError, "TLS", self.kubectl, "exec", "deploy/admin", "--", "env", "--unset=FLOTILLA_CA",
+                               "--unset=FLOTILLA_CERT", "--unset=FLOTILLA_KEY", "flotilla", "kv", "get", "greeting")
+        self.assertRaisesRegex(AssertionError, "would switch TLS", self.upgrade, "tls.enabled=false")
         pod = self.pod("store-3")["metadata"]["uid"]
         self.assertRaisesRegex(AssertionError, "correct store.options", self.upgrade, "store.options.mistyped=1")
         # A release stays pending if Helm is killed.
@@ -281,6 +296,7 @@ class ChartTest(ClusterCase):
         self.install(four)
         self.await_health(3, 4)
         self.assertEqual(self.cli("kv", "get", "greeting")["value"], "hello")
+        self.assertEqual(self.secret("pd-tls", "tls.crt"), certificate)
 
     def test_an_upgrade_from_the_previous_chart_holds_the_version_until_it_is_told(self):
         with tarfile.open(run(ROOT / "tests/upgrade/programs", PREVIOUS).splitlines()[-1]) as archive:
@@ -295,7 +311,8 @@ class ChartTest(ClusterCase):
         self.add_regions()
         self.start_load(tls=False)
         with self.change("upgrade"):
-            self.upgrade("image.tag=new", "--wait")
+            # The new chart's defaults apply, and the cluster stays without TLS.
+            self.helm("upgrade", "flotilla", CHART, "--reset-then-reuse-values", "--set", "image.tag=new", "--wait")
             self.await_health(3, 3)
         status = self.cli("status")
         self.assertEqual({server["release"] for server in status["members"] + status["stores"]}, {CURRENT})
@@ -307,25 +324,36 @@ class ChartTest(ClusterCase):
 
 
 class ManifestsTest(ClusterCase):
-    def test_they_are_generated_from_the_chart(self):
-        run(ROOT / "deploy/helm/make-manifests", files / "generated",
-            env=os.environ | {"PATH": f"{PROGRAMS}:{os.environ['PATH']}"})
-        for path in (files / "generated").rglob("*.yaml"):
-            committed = ROOT / "deploy/kubernetes" / path.relative_to(files / "generated")
-            self.assertTrue(filecmp.cmp(path, committed, shallow=False), f"run deploy/helm/make-manifests for {committed}")
-
-    def test_they_run_with_tls_in_another_namespace(self):
-        self.use_namespace("plain")
-        self.create_tls_secrets()
+    def apply(self, *components: str) -> None:
         small = [{"op": "replace", "path": "/spec/template/spec/containers/0/resources/requests", "value": SMALL["requests"]}]
-        (files / "plain" / "kustomization.yaml").write_text(json.dumps({
-            "namespace": "plain", "resources": [f"../../deploy/kubernetes/{name}.yaml"
-                                                for name in ("admin", "pd", "store", "web")],
-            "components": ["../../deploy/kubernetes/tls"], "images": [{"name": "flotilla", "newName": "flotilla-test",
-                                                                       "newTag": "new"}],
+        (files / self.namespace).mkdir(exist_ok=True)
+        (files / self.namespace / "kustomization.yaml").write_text(json.dumps({
+            "namespace": self.namespace,
+            "resources": [f"../../deploy/kubernetes/{name}.yaml" for name in ("admin", "pd", "store", "web")],
+            "components": [f"../../deploy/kubernetes/{name}" for name in components],
+            "images": [{"name": "flotilla", "newName": "flotilla-test", "newTag": "new"}],
             "patches": [{"target": {"kind": "StatefulSet"}, "patch": json.dumps(small)}]}))
         node.run("kubectl", "apply", "--filename", "-",
-                 stdin=node.run("kubectl", "kustomize", "--load-restrictor", "LoadRestrictionsNone", "/files/plain"))
+                 stdin=node.run("kubectl", "kustomize", "--load-restrictor", "LoadRestrictionsNone", f"/files/{self.namespace}"))
+
+    def test_they_make_their_own_certificates(self) -> None:
+        self.use_namespace("own")
+        self.apply(*COMPONENTS)
+        self.await_rollout("statefulset/pd", "statefulset/store", "deploy/admin")
+        self.await_health(3, 3)
+        self.assertNotIn("--insecure", self.kubectl("get", "statefulset", "--output", "yaml"))
+
+    def test_a_cluster_without_tls_refuses_them(self) -> None:
+        self.use_namespace("older")
+        self.apply()
+        self.assertRaisesRegex(AssertionError, "field is immutable", self.apply, *COMPONENTS)
+        self.assertNotIn("FLOTILLA_CA", self.kubectl("get", "statefulset,deployment", "--output", "yaml"))
+
+    def test_they_run_with_given_certificates_in_another_namespace(self):
+        self.use_namespace("plain")
+        self.create_tokens()
+        self.create_tls_secrets()
+        self.apply("tls")
         self.await_rollout("statefulset/pd", "statefulset/store", "deploy/web", "deploy/admin")
         self.await_health(3, 3)
         self.assertTrue(self.cli("status", pod="pd-0")["healthy"])
@@ -346,11 +374,11 @@ class ManifestsTest(ClusterCase):
         pods = [one["spec"]["template"]["spec"] for one in objects if "template" in one.get("spec", {})]
         mounted = {volume["secret"]["secretName"] for pod in pods for volume in pod["volumes"] if "secret" in volume}
         issued = {one["spec"]["secretName"] for one in custom if one["kind"] == "Certificate"}
-        self.assertEqual(issued, mounted | {"flotilla-ca", "client-tls", "user-shop-tls"})
+        self.assertEqual(issued, mounted - {"tidb-root"} | {"flotilla-ca", "client-tls", "metrics-tls", "user-shop-tls"})
         self.assertEqual([one["spec"] for one in custom if one["kind"] == "PrometheusRule"],
                          [yaml.safe_load((ROOT / "deploy/monitoring/rules.yml").read_text())])
         for wrong, message in (("pd.replicas=4", "one of 3, 5"), ("stores.replicas=4", "stores"),
-                               ("users[0].name=a", "need tls.enabled"),
+                               ("users[0].name=a,tls.enabled=false", "need tls.enabled"),
                                ("store.resources.limits.memory=1.5Gi", "whole number"),
                                ("deleteVolumes={store-2}", "store.replicas keeps"),
                                ("backup.location=/tmp/x", "backup.claim")):

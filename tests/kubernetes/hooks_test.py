@@ -95,6 +95,10 @@ class HookTest(HookCase):
             self.assert_refused(self.run_hook(arguments={role: ["--log.fromat=json"]}), "log.fromat")
             self.assert_refused(self.run_hook(arguments={role: ["--log.format=xml"]}), f"correct {role}.options")
 
+    def test_values_that_would_switch_tls_change_nothing(self) -> None:
+        (self.folder / "curl").write_text(CURL.replace('"replicas": 4}', '"replicas": 4, "template": "FLOTILLA_CA"}', 1))
+        self.assert_refused(self.run_hook(), "--set tls.enabled=true")
+
     def test_a_keyspace_cannot_change_its_kind(self):
         self.cluster.cli("keyspace", "create", "events", "--partitioning", "hash")
         self.assert_refused(self.run_hook(store=3, delete=["store-3"], keyspaces=[{"name": "events", "partitioning": "range"}]),

@@ -10,7 +10,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 sys.path.append(str(HERE.parent / "compose"))
 from engine import BUILD, ROOT, await_that, make_package, run  # noqa: E402
 
-# No volume is used twice, and the tests together claim about 40.
+# No volume is used twice, and the tests together claim about 55.
 VOLUMES = 80
 
 

@@ -64,10 +64,12 @@ web:
     limits: {memory: 1Gi}
 
 tls:
-  # It needs the secrets pd-tls, store-tls and admin-tls, and for those servers web-tls and tidb-tls.
-  enabled: false
+  # true or false. Unset: a new cluster gets TLS, and one that exists stays as it is.
+  # A job makes the secrets pd-tls, store-tls, admin-tls, client-tls, metrics-tls, web-tls and tidb-tls, and user-NAME-tls
+  # for each user, unless you have created your own.
+  enabled: null
   certManager:
-    # cert-manager then makes these secrets, client-tls, and user-NAME-tls for each user.
+    # cert-manager then makes these secrets instead.
     enabled: false
     # Such as {kind: ClusterIssuer, name: internal}. Empty: the chart creates an authority of its own.
     issuerRef: {}
@@ -103,7 +105,7 @@ backup:
   claim: ""
 
 tidb:
-  # They serve MySQL's protocol at tidb:4000.
+  # They serve MySQL's protocol at tidb:4000. The password of root is in the secret tidb-root.
   replicas: 0
   image: pingcap/tidb:v7.5.0
   resources:
@@ -111,7 +113,7 @@ tidb:
     limits: {memory: 4Gi}
 
 monitoring:
-  # For the Prometheus Operator. Pods have the annotations prometheus.io/* in any case. With TLS it needs client-tls.
+  # For the Prometheus Operator. Pods have the annotations prometheus.io/* in any case. With TLS it needs metrics-tls.
   podMonitors: false
   # For its PrometheusRule: --set-file monitoring.rules=deploy/monitoring/rules.yml
   rules: ""
@@ -123,5 +125,5 @@ networkPolicy:
   # The peers that may connect, as in a NetworkPolicy's `from`.
   clients:
     - podSelector: {}
-  # The peers that may read metrics.
+  # The peers that may read metrics. Without TLS those ports also take changes, so each peer must be among the clients.
   monitoring: []

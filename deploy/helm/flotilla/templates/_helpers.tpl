@@ -3,6 +3,44 @@ image: {{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppV
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 {{- end }}
 
+{{- /* It is empty without TLS. Unless tls.enabled is set, a cluster that exists stays as it is, and a new one gets TLS. */}}
+{{- define "flotilla.tls" -}}
+{{- if not (kindIs "bool" .Values.tls.enabled) }}
+{{- $known := dict }}
+{{- range list "StatefulSet/pd" "StatefulSet/store" "Deployment/admin" }}
+{{- if not $known }}{{ $known = lookup "apps/v1" (dir .) $.Release.Namespace (base .) }}{{ end }}
+{{- end }}
+{{- /* All templates share the values, so Kubernetes is asked only once. */}}
+{{- $_ := set .Values.tls "enabled" (or (empty $known) (contains "FLOTILLA_CA" (toJson $known.spec))) }}
+{{- end }}
+{{- if .Values.tls.enabled }}true{{ end }}
+{{- end }}
+
+{{- /* It is empty if TiDB runs without the secret tidb-root. Only its very first start would use that. */}}
+{{- define "flotilla.tidbPassword" -}}
+{{- if .Values.tidb.replicas }}
+{{- $known := lookup "apps/v1" "StatefulSet" .Release.Namespace "tidb" }}
+{{- if or (empty $known) (contains "tidb-root" (toJson $known.spec)) }}true{{ end }}
+{{- end }}
+{{- end }}
+
+{{- /* The secret of the PodMonitors. Those that have a client's keep it until metrics-tls exists: by then all servers know that role. */}}
+{{- define "flotilla.monitorSecret" -}}
+{{- $known := lookup "monitoring.coreos.com/v1" "PodMonitor" .Release.Namespace "flotilla-pd" }}
+{{- $keeps := and (contains "client-tls" (toJson $known.spec)) (empty (lookup "v1" "Secret" .Release.Namespace "metrics-tls")) }}
+{{- ternary "client-tls" "metrics-tls" $keeps }}
+{{- end }}
+
+{{- /* The metadata of an account, role or binding for jobs. It takes a list of its name and the events of the jobs. */}}
+{{- define "flotilla.hookRights" -}}
+metadata:
+  name: {{ first . }}
+  annotations:
+    helm.sh/hook: {{ last . }}
+    helm.sh/hook-weight: "-2"
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+{{- end }}
+
 {{- /* The founders. Members that join later are found through them. */}}
 {{- define "flotilla.pdAddresses" -}}
 {{- $domain := include "flotilla.domain" (list . "pd") -}}
@@ -10,7 +48,7 @@ pd-0.{{ $domain }}:2379,pd-1.{{ $domain }}:2379,pd-2.{{ $domain }}:2379
 {{- end }}
 
 {{- define "flotilla.scheme" -}}
-{{ ternary "HTTPS" "HTTP" .Values.tls.enabled }}
+HTTP{{ if include "flotilla.tls" . }}S{{ end }}
 {{- end }}
 
 {{- /* With flotilla.containerSecurity, it meets the Pod Security level `restricted`. */}}
@@ -47,7 +85,7 @@ resources:
   valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
 - name: FLOTILLA_PD
   value: {{ include "flotilla.pdAddresses" . }}
-{{- if .Values.tls.enabled }}
+{{- if include "flotilla.tls" . }}
 - {name: FLOTILLA_CA, value: /certs/ca.crt}
 - {name: FLOTILLA_CERT, value: /certs/tls.crt}
 - {name: FLOTILLA_KEY, value: /certs/tls.key}
@@ -56,7 +94,7 @@ resources:
 
 {{- define "flotilla.mounts" -}}
 - {name: tmp, mountPath: /tmp}
-{{- if .Values.tls.enabled }}
+{{- if include "flotilla.tls" . }}
 - {name: tls, mountPath: /certs, readOnly: true}
 {{- end }}
 {{- end }}
@@ -97,7 +135,7 @@ envFrom:
 {{- define "flotilla.volumes" -}}
 {{- $root := first . -}}
 - {name: tmp, emptyDir: {}}
-{{- if $root.Values.tls.enabled }}
+{{- if include "flotilla.tls" $root }}
 - name: tls
   secret: {secretName: {{ last . }}-tls, defaultMode: 0440}
 {{- end }}
@@ -145,7 +183,7 @@ tolerations: {{ toJson . }}
 {{- define "flotilla.serverArguments" -}}
 {{- $values := (first .).Values -}}
 args:
-  {{- if $values.tls.enabled }}
+  {{- if include "flotilla.tls" (first .) }}
   - --security.ca=/certs/ca.crt
   - --security.cert=/certs/tls.crt
   - --security.key=/certs/tls.key

@@ -29,7 +29,7 @@ metadata:
 spec:
   ca: {secretName: flotilla-ca}
 {{- end }}
-{{- $names := dict "pd" "flotilla-pd" "store" "flotilla-store" "admin" "flotilla-admin" "client" "flotilla-client" }}
+{{- $names := dict "pd" "flotilla-pd" "store" "flotilla-store" "admin" "flotilla-admin" "client" "flotilla-client" "metrics" "flotilla-metrics" }}
 {{- if .Values.web.tokensSecret }}{{ $_ := set $names "web" "flotilla-web" }}{{ end }}
 {{- if .Values.tidb.replicas }}{{ $_ := set $names "tidb" "flotilla-admin" }}{{ end }}
 {{- range .Values.users }}{{ $_ := set $names (print "user-" .name) .name }}{{ end }}

@@ -1,7 +1,7 @@
-{{- if and .Values.users (not .Values.tls.enabled) }}
+{{- if and .Values.users (not (include "flotilla.tls" .)) }}
 {{- fail "users need tls.enabled: without TLS, servers cannot tell callers apart" }}
 {{- end }}
-{{- if and .Values.tls.certManager.enabled (not .Values.tls.enabled) }}
+{{- if and .Values.tls.certManager.enabled (not (include "flotilla.tls" .)) }}
 {{- fail "tls.certManager.enabled needs tls.enabled" }}
 {{- end }}
 {{- if and (hasPrefix "/" .Values.backup.location) (not (and .Values.backup.claim (regexMatch "^/backups(/|$)" .Values.backup.location))) }}
@@ -25,21 +25,14 @@
 {{- end }}
 {{- end }}
 {{- end }}
-{{- define "flotilla.hookRights" -}}
-metadata:
-  name: flotilla-hooks
-  annotations:
-    helm.sh/hook: pre-install,pre-upgrade,pre-rollback,post-install,post-upgrade,post-rollback
-    helm.sh/hook-weight: "-1"
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
-{{- end }}
+{{- $rights := list "flotilla-hooks" "pre-install,pre-upgrade,pre-rollback,post-install,post-upgrade,post-rollback" }}
 apiVersion: v1
 kind: ServiceAccount
-{{ include "flotilla.hookRights" . }}
+{{ include "flotilla.hookRights" $rights }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
-{{ include "flotilla.hookRights" . }}
+{{ include "flotilla.hookRights" $rights }}
 rules:
   - {apiGroups: [apps], resources: [statefulsets], resourceNames: [pd, store], verbs: [get]}
   {{- range .Values.deleteVolumes }}
@@ -48,7 +41,7 @@ rules:
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
-{{ include "flotilla.hookRights" . }}
+{{ include "flotilla.hookRights" $rights }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: flotilla-hooks}
 subjects:
   - {kind: ServiceAccount, name: flotilla-hooks, namespace: {{ .Release.Namespace | quote }}}
@@ -96,7 +89,7 @@ spec:
       volumes:
         - {name: tmp, emptyDir: {}}
         {{- include "flotilla.backupVolumes" $ }}
-        {{- if $.Values.tls.enabled }}
+        {{- if include "flotilla.tls" $ }}
         # Before the first installation, cert-manager has not made it yet.
         - name: tls
           secret: {secretName: admin-tls, defaultMode: 0440, optional: {{ eq $when "pre" }}}

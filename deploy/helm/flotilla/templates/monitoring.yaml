@@ -1,4 +1,5 @@
 {{- if .Values.monitoring.podMonitors }}
+{{- $secret := include "flotilla.monitorSecret" . }}
 {{- /* The alerts and dashboards select by these names of jobs. */}}
 {{- range $job, $role := dict "pd" "pd" "store" "store" "region" "store" }}
 ---
@@ -16,13 +17,13 @@ spec:
       relabelings:
         - {targetLabel: job, replacement: flotilla-{{ $job }}}
         - {targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name]}
-      {{- if $.Values.tls.enabled }}
+      {{- if include "flotilla.tls" $ }}
       scheme: https
       tlsConfig:
         serverName: {{ $role }}-0.{{ include "flotilla.domain" (list $ $role) | replace "$(NAMESPACE)" $.Release.Namespace }}
-        ca: {secret: {name: client-tls, key: ca.crt}}
-        cert: {secret: {name: client-tls, key: tls.crt}}
-        keySecret: {name: client-tls, key: tls.key}
+        ca: {secret: {name: {{ $secret }}, key: ca.crt}}
+        cert: {secret: {name: {{ $secret }}, key: tls.crt}}
+        keySecret: {name: {{ $secret }}, key: tls.key}
       {{- end }}
 {{- end }}
 {{- end }}

@@ -1,4 +1,5 @@
 {{- if .Values.tidb.replicas }}
+{{- $hasPassword := include "flotilla.tidbPassword" . }}
 # MySQL's clients connect to tidb.NAMESPACE.svc:4000.
 apiVersion: v1
 kind: Service
@@ -22,7 +23,7 @@ metadata:
 data:
   tidb.toml: |
     enable-telemetry = false
-    {{- if .Values.tls.enabled }}
+    {{- if include "flotilla.tls" . }}
     [security]
     cluster-ssl-ca = "/certs/ca.crt"
     cluster-ssl-cert = "/certs/tls.crt"
@@ -59,6 +60,9 @@ spec:
             - --path=$(FLOTILLA_PD)
             - --advertise-address=$(NAME).tidb.$(NAMESPACE).svc
             - --config=/config/tidb.toml
+            {{- if $hasPassword }}
+            - --initialize-sql-file=/root-password/init.sql
+            {{- end }}
           ports:
             - {name: mysql, containerPort: 4000}
             - {name: status, containerPort: 10080}
@@ -69,9 +73,16 @@ spec:
           {{- include "flotilla.containerSecurity" . | nindent 10 }}
           volumeMounts:
             - {name: config, mountPath: /config}
+            {{- if $hasPassword }}
+            - {name: root-password, mountPath: /root-password, readOnly: true}
+            {{- end }}
             {{- include "flotilla.mounts" . | nindent 12 }}
       volumes:
         - name: config
           configMap: {name: tidb}
+        {{- if $hasPassword }}
+        - name: root-password
+          secret: {secretName: tidb-root, defaultMode: 0440, items: [{key: init.sql, path: init.sql}]}
+        {{- end }}
         {{- include "flotilla.volumes" (list . "tidb") | nindent 8 }}
 {{- end }}

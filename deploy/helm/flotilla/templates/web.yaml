@@ -41,7 +41,7 @@ spec:
             {{- range .Values.web.allowHosts }}
             - {{ print "--allow-host=" . | quote }}
             {{- end }}
-          {{- if .Values.tls.enabled }}
+          {{- if include "flotilla.tls" . }}
           args: [--https-cert=/https/tls.crt, --https-key=/https/tls.key]
           {{- else }}
           args: [--insecure]
@@ -63,14 +63,14 @@ spec:
           volumeMounts:
             - {name: tokens, mountPath: /tokens, readOnly: true}
             {{- include "flotilla.mounts" . | nindent 12 }}
-            {{- if .Values.tls.enabled }}
+            {{- if include "flotilla.tls" . }}
             - {name: https, mountPath: /https, readOnly: true}
             {{- end }}
       volumes:
         - name: tokens
           secret: {secretName: {{ .Values.web.tokensSecret }}, defaultMode: 0440}
         {{- include "flotilla.volumes" (list . "admin") | nindent 8 }}
-        {{- if .Values.tls.enabled }}
+        {{- if include "flotilla.tls" . }}
         - name: https
           secret: {secretName: web-tls, defaultMode: 0440}
         {{- end }}
