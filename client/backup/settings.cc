@@ -242,8 +242,11 @@ StatusTask ApplySettings(Cluster& cluster, const v1::Contents& contents,
     CO_RETURN_IF_ERROR(Refused(name, set.status()));
     applied.push_back(name);
   }
-  for (const v1::Schedule& schedule : wanted.schedules()) {
+  for (v1::Schedule schedule : wanted.schedules()) {
     const auto is_same = [&](auto& one) { return AreSame(one, schedule); };
+    if (std::ranges::any_of(present.schedules(), is_same)) continue;
+    // This cluster may be encrypted, and a missing choice must not count as consent here.
+    schedule.set_allows_unencrypted(schedule.allows_unencrypted());
     if (std::ranges::any_of(present.schedules(), is_same)) continue;
     const std::string name = fmt::format("schedule {} to {}", schedule.name(), schedule.location());
     v1::JobsChange change;

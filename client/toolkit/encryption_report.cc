@@ -12,6 +12,7 @@
 #include "client/toolkit/table.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
+#include "common/pdclient/leader_finder.h"
 
 namespace flotilla::toolkit {
 namespace {
@@ -40,15 +41,19 @@ std::string SomeOf(const std::vector<std::string>& names) {
 
 void WarnOfBackups(const backup::v1::GetJobsResponse& backups, std::vector<std::string>& warnings) {
   const backup::v1::LastBackup& last = backups.jobs().last_backup();
-  if (last.has_is_encrypted() && !last.is_encrypted()) {
+  bool is_last_wanted = false;
+  for (const backup::v1::ScheduleState& state : backups.jobs().schedules()) {
+    const backup::v1::Schedule& schedule = state.schedule();
+    is_last_wanted |= schedule.allows_unencrypted() && schedule.location() == last.location();
+    if (!schedule.key_file().empty() || schedule.allows_unencrypted()) continue;
+    warnings.push_back(fmt::format(
+        "the cluster is encrypted, but schedule {} has no key, and makes {} backups: set it again "
+        "with --key-file or --unencrypted",
+        schedule.name(), schedule.has_allows_unencrypted() ? "no" : "unencrypted"));
+  }
+  if (last.has_is_encrypted() && !last.is_encrypted() && !is_last_wanted) {
     warnings.push_back(fmt::format(
         "the cluster is encrypted, but its last backup, {}, is not: use --key-file", last.id()));
-  }
-  for (const backup::v1::ScheduleState& state : backups.jobs().schedules()) {
-    if (!state.schedule().key_file().empty()) continue;
-    warnings.push_back(fmt::format(
-        "the cluster is encrypted, but the backups of schedule {} are not: give it a --key-file",
-        state.schedule().name()));
   }
 }
 
@@ -87,6 +92,34 @@ EncryptionReport GetEncryption(client::ServerProbe& probe, const ClusterState& s
   return AskServers(state, [&](const std::string& address, auto done) {
     probe.GetEncryption(address, measures, std::move(done));
   });
+}
+
+absl::StatusOr<bool> IsEncrypted(client::Session& session) {
+  ASSIGN_OR_RETURN(client::Admin* const admin, session.admin());
+  // A user may not ask for the details that LoadServers adds.
+  ASSIGN_OR_RETURN(const pdpb::GetMembersResponse members, admin->Members());
+  ASSIGN_OR_RETURN(const std::vector<metapb::Store> stores, admin->Stores());
+  std::vector<std::string> addresses;
+  for (const pdpb::Member& member : members.members()) {
+    if (member.client_urls_size() > 0)
+      addresses.emplace_back(pdclient::StripScheme(member.client_urls(0)));
+  }
+  for (const metapb::Store& store : stores) addresses.push_back(store.address());
+  // A request that measures may take longer, so it also reaches servers that are busy.
+  for (const bool measures : {false, true}) {
+    const auto answers = AskEach<absl::StatusOr<EncryptionStatus>>(
+        addresses, [&](const std::string& address, pdclient::Callback<EncryptionStatus> done) {
+          session.probe().GetEncryption(address, measures, std::move(done));
+        });
+    bool is_known = false;
+    for (const absl::StatusOr<EncryptionStatus>& answer : answers) {
+      if (answer.ok() && answer->state() == EncryptionStatus::ON) return true;
+      // Release 0.5.0 refuses users, whose backups must go on during a rolling upgrade.
+      is_known |= answer.ok() || absl::IsPermissionDenied(answer.status());
+    }
+    if (is_known) return false;
+  }
+  return absl::UnavailableError("no server has reported whether the cluster is encrypted");
 }
 
 EncryptionReport ChangeEncryption(client::ServerProbe& probe, const ClusterState& state,

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "client/sdk/server_probe.h"
+#include "client/sdk/session.h"
 #include "client/toolkit/cluster_health.h"
 #include "client/toolkit/json.h"
 #include "flotilla/encryption.pb.h"
@@ -30,6 +31,9 @@ EncryptionReport GetEncryption(client::ServerProbe& probe, const ClusterState& s
                                bool measures);
 EncryptionReport ChangeEncryption(client::ServerProbe& probe, const ClusterState& state,
                                   encryption::v1::ChangeRequest::Action action);
+
+// True if any server that answers encrypts its new files. Every caller may ask this.
+absl::StatusOr<bool> IsEncrypted(client::Session& session);
 
 // "off", "waiting", "on" or "turning off".
 const char* StateText(const encryption::v1::Status& status);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "common/auth/caller.h"
 #include "common/base/log.h"
 #include "common/base/status_macros.h"
 
@@ -39,8 +40,8 @@ void Keeper::AddStages(env::Scheduler& scheduler) {
 }
 
 void Keeper::Bind(rpc::MethodBinder& binder) {
-  binder.Bind({"flotilla.encryption.v1.Encryption/GetStatus", auth::kAllRoles}, &Keeper::GetStatus,
-              this);
+  binder.Bind({"flotilla.encryption.v1.Encryption/GetStatus", auth::kAllRoles | auth::kUsers},
+              &Keeper::GetStatus, this);
   binder.Bind({"flotilla.encryption.v1.Encryption/Change", auth::kAdmins}, &Keeper::Change, this);
 }
 
@@ -56,14 +57,18 @@ void Keeper::Stop() {
   for (Call& call : calls) std::move(call.done)(KeeperStops());
 }
 
-void Keeper::GetStatus(const v1::GetStatusRequest& request, v1::Status* response, rpc::Done done) {
-  if (request.measures() && waker_ != nullptr)
-    return Enqueue({std::nullopt, response, std::move(done)});
+void Keeper::GetStatus(const v1::GetStatusRequest& request, v1::Status* response,
+                       rpc::Admitted call) {
+  // A user's backup must know the state. The sizes are those of other users' keys too.
+  const bool is_user = call.caller != nullptr && call.caller->sees_only_its_own();
+  if (request.measures() && waker_ != nullptr && !is_user)
+    return Enqueue({std::nullopt, response, std::move(call.done)});
   {
     MutexLock lock(mutex_);
-    *response = published_;
+    response->set_state(published_.state());
+    if (!is_user) *response = published_;
   }
-  std::move(done)(absl::OkStatus());
+  std::move(call.done)(absl::OkStatus());
 }
 
 void Keeper::Change(const v1::ChangeRequest& request, v1::Status* response, rpc::Admitted call) {

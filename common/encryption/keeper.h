@@ -40,7 +40,7 @@ class Keeper final : public env::Stage {
   // Answers the calls that wait. Call it before the scheduler's Stop.
   void Stop();
 
-  void GetStatus(const v1::GetStatusRequest& request, v1::Status* response, rpc::Done done);
+  void GetStatus(const v1::GetStatusRequest& request, v1::Status* response, rpc::Admitted call);
   void Change(const v1::ChangeRequest& request, v1::Status* response, rpc::Admitted call);
 
   std::string_view name() const override { return "encryption"; }

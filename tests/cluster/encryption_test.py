@@ -154,7 +154,7 @@ class MarkersTest(WithKeys):
 
             # A store removes an upload as soon as its region changes, as it does in the restore.
             harness.await_that("an upload is on a disk", has_upload)
-            cluster.cli("backup", "create", cluster.directory / "backup", "--keyspace", "DEFAULT")
+            cluster.cli("backup", "create", cluster.directory / "backup", "--keyspace", "DEFAULT", "--unencrypted")
             cluster.cli("restore", cluster.directory / "backup", "--keyspace", "DEFAULT", "--as", "restored")
             cluster.cli("region", "check", region["id"])
             look()
@@ -205,7 +205,7 @@ class RotationTest(WithKeys):
         self.assertFalse(set(cluster.report("master_key")) & set(old_master))
         for (before,), (after,) in zip(old_keys, cluster.report("data_keys")):
             self.assertNotEqual(before["id"], after["id"])
-        cluster.cli("backup", "create", cluster.directory / "plain")
+        cluster.cli("backup", "create", cluster.directory / "plain", "--unencrypted")
         self.assertIn("but its last backup", cluster.run("status", code=None).stdout)
         for server in cluster.servers.values():
             server.kill()

@@ -7,6 +7,7 @@
 
 #include "client/backup/choice.h"
 #include "client/cli/option_values.h"
+#include "client/toolkit/encryption_report.h"
 #include "common/base/status_macros.h"
 #include "common/crypt/ciphers.h"
 #include "spdlog/fmt/ranges.h"
@@ -70,6 +71,14 @@ absl::StatusOr<backup::Cluster> Connect(CommandContext& context, backup::Runtime
   return Connect(context.session, runtime, context.client_options.api_version);
 }
 
+absl::Status CheckNeedsNoKey(CommandContext& context) {
+  ASSIGN_OR_RETURN(const bool is_encrypted, toolkit::IsEncrypted(context.session));
+  if (!is_encrypted) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      "the cluster is encrypted, but its backups would not be: give --key-file with a key from "
+      "`openssl rand -hex 32`, or ask for plain ones with --unencrypted");
+}
+
 void ArchiveCommand::Declare(CLI::App& app) {
   app.add_option("location", location_, "A directory, or s3://BUCKET/PREFIX")
       ->required()
@@ -95,6 +104,12 @@ absl::StatusOr<backup::Manifest> ArchiveCommand::ReadChosen(const backup::Archiv
 
 void ArchiveCommand::DeclareKey(CLI::App& app, const std::string& help) {
   app.add_option("--key-file", key_file_, help)->check(NotEmpty())->type_name(kFileType);
+}
+
+void ArchiveCommand::DeclareEncryption(CLI::App& app, const std::string& help) {
+  DeclareKey(app, help);
+  app.add_flag("--unencrypted", allows_unencrypted_, "Use no key, even if the cluster is encrypted")
+      ->excludes("--key-file");
 }
 
 void ArchiveCommand::DeclareConcurrency(CLI::App& app, size_t& concurrency) {

@@ -35,6 +35,9 @@ absl::StatusOr<backup::Cluster> Connect(client::Session& session, backup::Runtim
                                         client::ApiVersion api_version);
 absl::StatusOr<backup::Cluster> Connect(CommandContext& context, backup::Runtime& runtime);
 
+// FailedPrecondition: the cluster is encrypted, so a backup without a key must be asked for.
+absl::Status CheckNeedsNoKey(CommandContext& context);
+
 // Runs `task`, with progress, until it ends or the user interrupts it.
 template <typename T>
 T WithProgressBar(CommandContext& context, backup::ThreadRuntime& runtime,
@@ -65,6 +68,9 @@ class ArchiveCommand : public ResultCommand {
   absl::StatusOr<backup::Manifest> ReadChosen(const backup::Archive& archive) const;
   void DeclareKey(CLI::App& app,
                   const std::string& help = "File with the key of an encrypted backup");
+  // For a command that writes: --key-file, or --unencrypted.
+  void DeclareEncryption(CLI::App& app, const std::string& help);
+  bool lacks_key_choice() const { return key_file_.empty() && !allows_unencrypted_; }
   static void DeclareConcurrency(CLI::App& app, size_t& concurrency);
 
   // For a command that makes the argument optional.
@@ -74,6 +80,7 @@ class ArchiveCommand : public ResultCommand {
 
   std::string location_;
   std::string key_file_;
+  bool allows_unencrypted_ = false;
   std::string id_;
   std::optional<uint64_t> cluster_id_;
 

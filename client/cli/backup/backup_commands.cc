@@ -101,7 +101,7 @@ class CreateBackupCommand final : public ArchiveCommand {
                      "Store only the differences from the newest backup there, if there is one");
     app.add_flag("--resume", options_.resumes, "Continue the newest unfinished backup there")
         ->excludes(incremental);
-    DeclareKey(app, "Encrypt with the key in this file, such as of `openssl rand -hex 32`");
+    DeclareEncryption(app, "Encrypt with the key in this file, such as of `openssl rand -hex 32`");
     DeclareConcurrency(app, options_.concurrency);
     AddExamples(app, {"backup create /mnt/backups", "backup create s3://bucket/prod --incremental",
                       "backup create /mnt/shop --keyspace shop --key-file backup.key"});
@@ -114,6 +114,7 @@ class CreateBackupCommand final : public ArchiveCommand {
     options_.scope = ScopeOf(context);
     backup::ThreadRuntime runtime = RuntimeOf(context, options_.concurrency);
     ASSIGN_OR_RETURN(backup::Cluster cluster, Connect(context, runtime));
+    if (lacks_key_choice()) RETURN_IF_ERROR(CheckNeedsNoKey(context));
     backup::Progress progress;
     const absl::StatusOr<Manifest> manifest =
         WithProgressBar(context, runtime, archive, "saved", 0, progress.rows,

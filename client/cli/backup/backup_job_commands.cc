@@ -28,12 +28,24 @@
 namespace flotilla::cli {
 namespace {
 
+// Ends a log without a key when encryption is turned on in its cluster.
+backup::Tick WatchEncryption(CommandContext& context) {
+  constexpr env::Duration kInterval = std::chrono::seconds(20);
+  return [&context, kInterval, next = context.clock.Now() + kInterval]() mutable {
+    if (context.clock.Now() < next) return absl::OkStatus();
+    const absl::Status status = CheckNeedsNoKey(context);
+    next = context.clock.Now() + kInterval;
+    // A log waits out outages.
+    return absl::IsFailedPrecondition(status) ? status : absl::OkStatus();
+  };
+}
+
 class BackupLogCommand final : public ArchiveCommand {
   // Docker kills a process ten seconds after it has asked it to stop.
   static constexpr env::Duration kTimeToStop = std::chrono::seconds(7);
 
   void DeclareMore(CLI::App& app) override {
-    DeclareKey(app, "Encrypt with the key in this file, as the backups there are");
+    DeclareEncryption(app, "Encrypt with the key in this file, as the backups there are");
     AddExamples(app, {"backup log s3://bucket/prod", "backup log /mnt/shop --keyspace shop"});
   }
 
@@ -55,7 +67,9 @@ class BackupLogCommand final : public ArchiveCommand {
     context.processes.CatchInterrupts();
     backup::LogControl control;
     env::Instant stop_by;
+    const backup::Tick watch = lacks_key_choice() ? WatchEncryption(context) : nullptr;
     const auto tick = [&] {
+      if (watch && !control.must_stop) RETURN_IF_ERROR(watch());
       if (!context.processes.Pause({})) return console.CheckOutput();
       if (!std::exchange(control.must_stop, true)) stop_by = context.clock.Now() + kTimeToStop;
       if (control.has_backup && context.clock.Now() < stop_by) return absl::OkStatus();
@@ -87,6 +101,7 @@ class BackupLogCommand final : public ArchiveCommand {
     };
     backup::ThreadRuntime runtime = RuntimeOf(context, backup::CreateOptions().concurrency);
     ASSIGN_OR_RETURN(backup::Cluster cluster, Connect(context, runtime));
+    if (lacks_key_choice()) RETURN_IF_ERROR(CheckNeedsNoKey(context));
     const absl::Status status =
         runtime.Run(backup::KeepLog(cluster, archive, ScopeOf(context), control), tick);
     RETURN_IF_ERROR(status);
@@ -121,8 +136,8 @@ class SetScheduleCommand final : public ArchiveCommand {
                    "One in so many is full; the others are incremental")
         ->check(CLI::Range(1, 1000))
         ->capture_default_str();
-    DeclareKey(app,
-               "Encrypt with the key in this file, which every PD member must have at this path");
+    DeclareEncryption(
+        app, "Encrypt with the key in this file, which every PD member must have at this path");
     AddExamples(app,
                 {"backup schedule set s3://bucket/prod --at 02:30 --log --keep-for 30d",
                  "backup schedule set /mnt/shop --keyspace shop --name shop --every 1h --keep 48"});
@@ -154,6 +169,7 @@ class SetScheduleCommand final : public ArchiveCommand {
     schedule.set_time_limit_ms(ToMillis(limit_seconds_).count());
     schedule.set_full_every(full_every_);
     schedule.set_key_file(Absolute(key_file_));
+    schedule.set_allows_unencrypted(allows_unencrypted_);
     const backup::Scope scope = ScopeOf(context);
     if (scope.keyspace) schedule.set_keyspace(*scope.keyspace);
     schedule.set_transactional(scope.is_transactional);
@@ -163,6 +179,7 @@ class SetScheduleCommand final : public ArchiveCommand {
     backup::ThreadRuntime runtime = RuntimeOf(context, /*threads=*/0);
     ASSIGN_OR_RETURN(backup::Cluster cluster, Connect(context, runtime));
     RETURN_IF_ERROR(runtime.Run(cluster.ListSets(scope)).status());
+    if (lacks_key_choice()) RETURN_IF_ERROR(CheckNeedsNoKey(context));
     if (has_log_) RETURN_IF_ERROR(runtime.Run(backup::ListSetsWithFeeds(cluster, scope)).status());
     ASSIGN_OR_RETURN(const backup::v1::GetJobsResponse status, client::GetBackupJobs(admin->pd()));
     // Deployment scripts set the same schedule again and again. After a failure it means a retry.
@@ -278,11 +295,16 @@ class RunScheduleCommand final : public ResultCommand {
     ASSIGN_OR_RETURN(backup::Cluster cluster,
                      Connect(context.session, runtime,
                              is_plain ? client::ApiVersion::kV1 : client::ApiVersion::kV2));
+    // A schedule whose author had no choice goes on, because no backups at all would be worse.
+    const bool may_need_key = schedule.key_file().empty() && schedule.has_allows_unencrypted() &&
+                              !schedule.allows_unencrypted();
+    if (may_need_key) RETURN_IF_ERROR(CheckNeedsNoKey(context));
     if (keeps_log_) {
       RETURN_IF_ERROR(backup::CheckMark(*archive, schedule));
       backup::LogControl control{[](const backup::v1::SegmentHeader&) {}};
       const backup::Scope scope = backup::ScopeOf(schedule);
-      RETURN_IF_ERROR(runtime.Run(backup::KeepLog(cluster, *archive, scope, control)));
+      RETURN_IF_ERROR(runtime.Run(backup::KeepLog(cluster, *archive, scope, control),
+                                  may_need_key ? WatchEncryption(context) : nullptr));
     }
     backup::Progress progress;
     ASSIGN_OR_RETURN(const backup::Manifest manifest,

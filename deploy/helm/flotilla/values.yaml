@@ -101,6 +101,8 @@ backup:
   credentialsSecret: flotilla-backup
   # Backups are encrypted if this names a secret with the file `key`.
   keySecret: ""
+  # With encrypted disks, backups need a key unless this is true.
+  unencrypted: false
   # A claim that pods on several nodes can mount, at /backups.
   claim: ""
 

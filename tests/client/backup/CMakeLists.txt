@@ -2,7 +2,7 @@ flotilla_test(client_backup_test DEPS flotilla::backup LABELS asan tsan)
 flotilla_uses_coroutines(client_backup_test)
 
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
-foreach(part cluster history jobs mirror recovery s3 watchers)
+foreach(part cluster encrypted history jobs mirror recovery s3 watchers)
   set(name client_backup_${part}_test)
   add_custom_target(${name} DEPENDS flotilla flotilla-pd flotilla-store)
   add_test(NAME ${name} COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/${part}_test.py)

@@ -99,7 +99,7 @@ class KeeperTest : public ::testing::Test, private env::Scheduler, private env::
     return outcome;
   }
   const v1::Status& Status() {
-    keeper_->GetStatus({}, &status_, [](const absl::Status&) {});
+    keeper_->GetStatus({}, &status_, {[](const absl::Status&) {}});
     return status_;
   }
   // RocksDB deletes files on its own threads.

@@ -7,6 +7,9 @@
 {{- if and (hasPrefix "/" .Values.backup.location) (not (and .Values.backup.claim (regexMatch "^/backups(/|$)" .Values.backup.location))) }}
 {{- fail "backup.location must be s3://BUCKET/PREFIX, or a directory below /backups together with backup.claim" }}
 {{- end }}
+{{- if and .Values.backup.location .Values.encryption.keySecret (not .Values.backup.keySecret) (not .Values.backup.unencrypted) }}
+{{- fail "the disks are encrypted, so backups need backup.keySecret, or backup.unencrypted=true" }}
+{{- end }}
 {{- /* Otherwise reused values would carry the consent over to a later server of the same name. */}}
 {{- range .Values.deleteVolumes }}
 {{- $parts := split "-" . }}
