@@ -71,12 +71,17 @@ class Directory final : public Location {
   }
 
   absl::Status Publish(const std::string& part, const std::string& whole, IfExists if_exists) {
-    if (if_exists == IfExists::kFail) {
-      absl::Status linked = files_.Link(part, whole);
-      // A file system without hard links gets only this check, which is not atomic.
-      if (linked.ok() || files_.Exists(whole)) return linked;
-    }
-    return files_.Rename(part, whole);
+    if (if_exists == IfExists::kReplace) return files_.Rename(part, whole);
+    if (files_.Link(part, whole).ok()) return absl::OkStatus();
+    absl::Status taken = absl::AlreadyExistsError(whole + " exists");
+    if (files_.Exists(whole)) return taken;
+    // A file system without hard links needs a lock, because a process may pause after its check.
+    const std::string lock_path = whole + ".lock";
+    const absl::StatusOr<std::unique_ptr<env::FileLock>> lock = files_.Lock(lock_path);
+    if (absl::IsUnavailable(lock.status())) return taken;
+    absl::Status status = files_.Exists(whole) ? taken : files_.Rename(part, whole);
+    if (files_.Exists(whole)) files_.Remove(lock_path).IgnoreError();
+    return status;
   }
 
   env::FileSystem& files_;

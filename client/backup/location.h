@@ -36,6 +36,8 @@ class Location {
   virtual absl::StatusOr<std::vector<std::string>> Folders() = 0;
   // Empty if there is no such folder.
   virtual absl::StatusOr<Sizes> FilesIn(const std::string& folder) = 0;
+  // FailedPrecondition: of two processes that put the same path with kFail, both may succeed.
+  virtual absl::Status CheckExclusiveWrites() { return absl::OkStatus(); }
   // The user wants the command to end. From now on no call waits for more than a few seconds.
   virtual void Interrupt() {}
 };

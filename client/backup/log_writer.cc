@@ -9,6 +9,7 @@
 
 #include "client/backup/create.h"
 #include "client/backup/log_files.h"
+#include "client/backup/log_scrubber.h"
 #include "client/backup/replay.h"
 #include "client/feed/follow.h"
 #include "common/base/bytes.h"
@@ -37,7 +38,8 @@ class LogWriter {
         runtime_(cluster.runtime()),
         archive_(archive),
         scope_(scope),
-        control_(control) {}
+        control_(control),
+        scrubber_(&archive, scope.keyspace) {}
 
   StatusTask Run(bool may_continue) {
     control_.has_backup = false;
@@ -45,14 +47,10 @@ class LogWriter {
     if (may_continue) {
       CO_ASSIGN_OR_RETURN(continues, co_await Continue());
     }
-    if (!continues) {
-      const absl::Status begun = co_await Begin();
-      // It expires if this fails.
-      if (!begun.ok())
-        (co_await cluster_.DeleteBarrier(BarrierOfFeed(header_.log()))).IgnoreError();
-      CO_RETURN_IF_ERROR(begun);
-    } else {
+    if (continues) {
       OpenFeeds();
+    } else {
+      CO_RETURN_IF_ERROR(co_await Begin());
     }
     was_stopped_ = continues;
     CO_RETURN_IF_ERROR(co_await EnsureBackup());
@@ -72,6 +70,17 @@ class LogWriter {
     }
     co_return ended;
   }
+
+  // Writes the first segment of a new log.
+  StatusTask Begin() {
+    const absl::Status begun = co_await WriteFirstSegment();
+    // It expires if this fails.
+    if (!begun.ok()) (co_await cluster_.DeleteBarrier(BarrierOfFeed(header_.log()))).IgnoreError();
+    co_return begun;
+  }
+
+  // Why the log cannot be restored to its end, if Run has found that.
+  const absl::Status& damage() const { return damage_; }
 
  private:
   void OpenFeeds() {
@@ -100,8 +109,10 @@ class LogWriter {
       if (has_lost_set) CO_RETURN_IF_ERROR(co_await Flush());
       const env::Instant now = runtime_.clock().Now();
       if (has_lost_set || now >= next_flush_) CO_RETURN_IF_ERROR(co_await Flush());
-      if (now >= next_backup_check_ && !control_.must_stop)
+      if (now >= next_backup_check_ && !control_.must_stop) {
         CO_RETURN_IF_ERROR(co_await CheckBackup());
+        CO_RETURN_IF_ERROR(co_await Scrub());
+      }
     }
     co_return co_await Flush();
   }
@@ -144,7 +155,10 @@ class LogWriter {
     const absl::Status held = co_await SavePosition(header_.after());
     if (held.ok() && last->last.gaps_since() == 0)
       CO_RETURN_IF_ERROR(co_await BackUpUnlogged(*last));
-    if (held.ok()) co_return true;
+    if (held.ok()) {
+      for (const SegmentName& name : last->segments) scrubber_.Add(name);
+      co_return true;
+    }
     CO_ASSIGN_OR_RETURN(const uint64_t safe_point, co_await cluster_.SafePoint());
     if (safe_point <= header_.after()) co_return held;
     runtime_.Notify(fmt::format("garbage collection has passed the end of {}, so a new log begins",
@@ -165,7 +179,7 @@ class LogWriter {
     co_return made.status();
   }
 
-  StatusTask Begin() {
+  StatusTask WriteFirstSegment() {
     header_.Clear();
     CO_ASSIGN_OR_RETURN(uint64_t now, co_await cluster_.NewTimestamp());
     header_.set_format(kFormat);
@@ -196,6 +210,13 @@ class LogWriter {
         co_await runtime_.Offload([this] { return archive_.IsComplete(backup_id_); });
     if (is_there.value_or(true)) co_return absl::OkStatus();
     co_return co_await EnsureBackup();
+  }
+
+  StatusTask Scrub() {
+    const absl::Status status = co_await runtime_.Offload([this] { return scrubber_.Step(); });
+    if (!absl::IsDataLoss(status)) co_return absl::OkStatus();
+    damage_ = status;
+    co_return absl::AbortedError(status.message());
   }
 
   StatusTask EnsureBackup() {
@@ -285,6 +306,7 @@ class LogWriter {
     is_flushing_ = true;
     const Segment segment = TakeSegment();
     CO_RETURN_IF_ERROR(co_await Write(segment));
+    scrubber_.Add(previous_);
     // Only now may garbage collection follow. If this fails, the next segment saves it.
     (co_await SavePosition(header_.resolved())).IgnoreError();
     control_.on_written(header_);
@@ -301,8 +323,8 @@ class LogWriter {
         fmt::format("another process continues {}, so this one ends", header_.log()));
   }
 
-  // Without conditional writes, two processes can both succeed in writing a segment. Only the one
-  // whose file has remained may go on.
+  // In a directory without hard links and locks, two processes can both succeed in writing a
+  // segment. Only the one whose file has remained may go on.
   StatusTask CheckPrevious() {
     // To read large ones back would double the traffic of a busy log.
     if (previous_.bytes == 0 || previous_.bytes > kMiB) co_return absl::OkStatus();
@@ -333,6 +355,8 @@ class LogWriter {
   const Archive& archive_;
   const Scope& scope_;
   LogControl& control_;
+  LogScrubber scrubber_;
+  absl::Status damage_;
   std::optional<ClusterFeed> feeds_;
   // A backup that the log continues.
   std::string backup_id_;
@@ -360,10 +384,17 @@ std::string ScheduleOfLog(const Scope& scope) {
 
 StatusTask KeepLog(Cluster& cluster, const Archive& archive, const Scope& scope,
                    LogControl& control) {
+  CO_RETURN_IF_ERROR(co_await cluster.runtime().Offload(
+      [&] { return archive.location().CheckExclusiveWrites(); }));
   for (bool may_continue = true;; may_continue = false) {
     LogWriter writer(cluster, archive, scope, control);
     const absl::Status ended = co_await writer.Run(may_continue);
     if (!NeedsNewLog(ended)) co_return ended;
+    if (writer.damage().ok() || !control.ends_after_damage) continue;
+    LogWriter successor(cluster, archive, scope, control);
+    CO_RETURN_IF_ERROR(co_await successor.Begin());
+    co_return absl::DataLossError(fmt::format("{}; a new log has begun, and gets a backup",
+                                              FromAbsl(writer.damage().message())));
   }
 }
 

@@ -16,6 +16,9 @@ struct LogControl {
   bool must_stop = false;
   // The log sets it while it has its backup. Otherwise stopping takes as long as making one.
   bool has_backup = false;
+  // After it has replaced a log that was broken, it ends with that damage, for a caller that
+  // reports errors and calls again.
+  bool ends_after_damage = false;
 };
 
 // What the backups that a log makes have as the name of their schedule.
@@ -23,6 +26,7 @@ std::string ScheduleOfLog(const Scope& scope);
 
 // It continues the newest log of these keys, or begins one, also if that has lost changes or is
 // damaged. It makes the backup that the log needs whenever there is none, and waits out outages.
+// FailedPrecondition: the location cannot keep a second writer out.
 StatusTask KeepLog(Cluster& cluster, const Archive& archive, const Scope& scope,
                    LogControl& control);
 

@@ -194,6 +194,22 @@ class S3 final : public Location {
     return sizes;
   }
 
+  absl::Status CheckExclusiveWrites() override {
+    // The file stays, so that processes that check at the same time do not disturb each other.
+    const Request probe{.method = "PUT",
+                        .key = settings_.prefix + "checks/conditional-writes",
+                        .body = "A log has checked that this file cannot be written twice.\n",
+                        .must_be_new = true};
+    absl::Status status = Send(probe).status();
+    if (status.ok()) status = Send(probe).status();
+    if (absl::IsAlreadyExists(status)) return absl::OkStatus();
+    if (!absl::IsUnimplemented(status)) RETURN_IF_ERROR(status);
+    return absl::FailedPreconditionError(fmt::format(
+        "the service of {} {} conditional writes (If-None-Match), so a late upload could break a "
+        "log; keep the log on another service or in a directory, or make only backups here",
+        settings_.name, status.ok() ? "ignores" : "refuses"));
+  }
+
   void Interrupt() override { interruption_.Interrupt(); }
 
  private:

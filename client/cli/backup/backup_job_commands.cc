@@ -180,6 +180,7 @@ class SetScheduleCommand final : public ArchiveCommand {
     ASSIGN_OR_RETURN(backup::Cluster cluster, Connect(context, runtime));
     RETURN_IF_ERROR(runtime.Run(cluster.ListSets(scope)).status());
     if (lacks_key_choice()) RETURN_IF_ERROR(CheckNeedsNoKey(context));
+    if (has_log_) RETURN_IF_ERROR(archive.location().CheckExclusiveWrites());
     if (has_log_) RETURN_IF_ERROR(runtime.Run(backup::ListSetsWithFeeds(cluster, scope)).status());
     ASSIGN_OR_RETURN(const backup::v1::GetJobsResponse status, client::GetBackupJobs(admin->pd()));
     // Deployment scripts set the same schedule again and again. After a failure it means a retry.
@@ -301,7 +302,8 @@ class RunScheduleCommand final : public ResultCommand {
     if (may_need_key) RETURN_IF_ERROR(CheckNeedsNoKey(context));
     if (keeps_log_) {
       RETURN_IF_ERROR(backup::CheckMark(*archive, schedule));
-      backup::LogControl control{[](const backup::v1::SegmentHeader&) {}};
+      backup::LogControl control{.on_written = [](const backup::v1::SegmentHeader&) {},
+                                 .ends_after_damage = true};
       const backup::Scope scope = backup::ScopeOf(schedule);
       RETURN_IF_ERROR(runtime.Run(backup::KeepLog(cluster, *archive, scope, control),
                                   may_need_key ? WatchEncryption(context) : nullptr));

@@ -1,4 +1,4 @@
-flotilla_test(client_backup_test DEPS flotilla::backup LABELS asan tsan)
+flotilla_test(client_backup_test DEPS flotilla::backup flotilla::memory LABELS asan tsan)
 flotilla_uses_coroutines(client_backup_test)
 
 find_package(Python3 REQUIRED COMPONENTS Interpreter)

@@ -301,6 +301,23 @@ class ScheduleTest(unittest.TestCase):
         self.assertEqual(site.cli("backup", "schedule", "list")["schedules"][0]["last_run"], run)
         self.assertTrue(site.cli(*words, "--keep", 2)["changed"])
 
+    def test_a_broken_log_shows_in_the_status_and_is_replaced(self):
+        site = self.enterContext(Site())
+        folder = site.directory / "broken"
+        site.cli("backup", "schedule", "set", folder, "--every", "300d", "--log")
+
+        def logs():
+            return json.loads(site.run("--json", "backup", "list", folder, code=None).stdout)["logs"]
+        await_that("the schedule has run", lambda: site.cli("backup", "schedule", "list")["schedules"][0]["last_run"])
+        await_that("the log has a backup", lambda: any("from" in log for log in logs()))
+        site.cli("kv", "put", "k", "v")
+        count = len(list(folder.glob("log-*/*.changes")))
+        await_that("another segment", lambda: sorted(folder.glob("log-*/*.changes"))[count + 1:])[0].unlink()
+        await_that("status reports it", lambda: "the log of schedule default has failed" in site.run("status", code=None).stdout)
+        await_that("a new log has a backup", lambda: any("from" in log for log in logs()[1:]))
+        site.cli("restore", folder, "--at", "latest", "--keyspace", "DEFAULT", "--as", "restored")
+        self.assertEqual(site.cli("--keyspace", "restored", "kv", "get", "k")["value"], "v")
+
     def test_a_schedule_keeps_its_log_with_tls_and_prunes_it_by_time(self):
         site = self.enterContext(Site(tls=True))
         folder = site.directory / "logged"

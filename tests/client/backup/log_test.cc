@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "client/backup/log_scrubber.h"
 #include "tests/client/backup/log_fixture.h"
 
 namespace flotilla::backup {
@@ -194,6 +195,52 @@ TEST_F(LogTest, PruningKeepsWhatTheOldestBackupNeeds) {
   ASSERT_EQ(PruneLogs(*archive_), absl::OkStatus());
   EXPECT_EQ(SegmentPaths().size(), 4u);
   EXPECT_EQ(At(50), "early=1 ");
+}
+
+class ScrubTest : public LogTest {
+ protected:
+  ScrubTest() {
+    WriteSample();
+    Append(40);
+    Append(50);
+    names_ = ListLogs(*archive_).value().at(0).segments;
+  }
+
+  std::string Scrub() const {
+    LogScrubber scrubber(archive_.get(), std::nullopt);
+    for (const SegmentName& name : names_) scrubber.Add(name);
+    return scrubber.Step().ToString();
+  }
+
+  std::vector<SegmentName> names_;
+};
+
+TEST_F(ScrubTest, ItFindsWhatARestoreOfTheEndWouldFailAt) {
+  EXPECT_EQ(Scrub(), "OK");
+  const std::string path = SegmentPaths()[1];
+  Segment rival = ReadSegment(*archive_, names_[1]).value();
+  rival.header.set_writer(7);
+  rival.header.set_writer_since(1);
+  files_[path] = EncodeSegment(rival, std::nullopt);
+  EXPECT_THAT(Scrub(), HasSubstr("segment 1 was overwritten"));
+  files_[path].pop_back();
+  EXPECT_THAT(Scrub(), HasSubstr("DATA_LOSS: there/" + path));
+  files_.erase(path);
+  EXPECT_THAT(Scrub(), HasSubstr("segment 1 is missing"));
+  names_.erase(names_.begin() + 1);
+  EXPECT_THAT(Scrub(), HasSubstr("segment 1 is missing"));
+  files_.clear();
+  EXPECT_THAT(Scrub(), HasSubstr("DATA_LOSS"));
+}
+
+TEST_F(ScrubTest, ItIgnoresWhatTheNewestBackupDoesNotNeed) {
+  files_.erase(SegmentPaths()[1]);
+  Backup(29, 29, {});
+  EXPECT_THAT(Scrub(), HasSubstr("is missing"));
+  EXPECT_THAT(At(50), HasSubstr("is missing"));
+  Backup(30, 31, {{"a", "1"}});
+  EXPECT_EQ(Scrub(), "OK");
+  EXPECT_EQ(At(50), "a=1 ");
 }
 
 // Random changes, one for each timestamp, and the keys after each.

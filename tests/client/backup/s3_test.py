@@ -71,8 +71,15 @@ class S3Test(unittest.TestCase):
         self.s3.conditions = "refused"
         self.back_up()
 
-    def test_a_log_overwrites_no_segment_if_the_service_ignores_conditions(self):
-        self.s3.conditions, taken = "ignored", []
+    def test_a_log_refuses_a_service_without_conditional_writes(self):
+        for self.s3.conditions in "ignored", "refused":
+            for command in ["log", LOCATION], ["schedule", "set", LOCATION, "--log"]:
+                self.assertIn("conditional writes", self.cli("backup", *command, code=1))
+        self.assertEqual(self.cli("backup", "schedule", "list")["schedules"], [])
+        self.assertEqual(self.cli("backup", "list", LOCATION), {"backups": [], "logs": []})
+
+    def test_a_log_overwrites_no_segment(self):
+        taken = []
 
         def write_first(method, path):
             if path.endswith(".changes") and not taken:
@@ -83,7 +90,6 @@ class S3Test(unittest.TestCase):
         self.assertEqual(self.s3.files[taken[0]], b"of another process")
 
     def test_of_two_logs_that_write_the_same_segment_the_overwritten_one_ends(self):
-        self.s3.conditions = "ignored"
         arrived, is_overwritten = threading.Event(), threading.Event()
 
         def overwrite(method, path):
