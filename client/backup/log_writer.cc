@@ -11,6 +11,7 @@
 #include "client/backup/log_files.h"
 #include "client/backup/log_scrubber.h"
 #include "client/backup/replay.h"
+#include "client/backup/settings.h"
 #include "client/feed/follow.h"
 #include "common/base/bytes.h"
 #include "common/base/checksum.h"
@@ -30,6 +31,27 @@ constexpr size_t kSegmentBytes = 8 * kMiB;
 bool NeedsNewLog(const absl::Status& ended) {
   return client::IsSnapshotTooOld(ended) || absl::IsAborted(ended);
 }
+
+// A segment gets the rights if they have changed, so that a restore knows of revocations.
+class RightsRecorder {
+ public:
+  StatusTask Update(Cluster& cluster, const Scope& scope) {
+    // TLS is not turned on while servers run.
+    if (version_.has_value() && !rights_.state && !rights_.is_withheld) co_return absl::OkStatus();
+    CO_ASSIGN_OR_RETURN(v1::Settings settings,
+                        co_await ReadRightsToSave(cluster, !scope.keyspace, rights_));
+    const std::pair version(settings.rights().head().version(), settings.rights_are_withheld());
+    if (std::exchange(version_, version) != version) changed_ = std::move(settings);
+    co_return absl::OkStatus();
+  }
+  v1::Settings TakeChanged() { return std::exchange(changed_, {}); }
+
+ private:
+  ReadableRights rights_;
+  // Of the last rights that were read, and whether those were withheld.
+  std::optional<std::pair<uint64_t, bool>> version_;
+  v1::Settings changed_;
+};
 
 class LogWriter {
  public:
@@ -108,12 +130,14 @@ class LogWriter {
       const bool has_lost_set = std::ranges::any_of(changes_, is_gone);
       if (has_lost_set) CO_RETURN_IF_ERROR(co_await Flush());
       const env::Instant now = runtime_.clock().Now();
+      if (now >= next_flush_) (co_await rights_.Update(cluster_, scope_)).IgnoreError();
       if (has_lost_set || now >= next_flush_) CO_RETURN_IF_ERROR(co_await Flush());
       if (now >= next_backup_check_ && !control_.must_stop) {
         CO_RETURN_IF_ERROR(co_await CheckBackup());
         CO_RETURN_IF_ERROR(co_await Scrub());
       }
     }
+    CO_RETURN_IF_ERROR(co_await rights_.Update(cluster_, scope_));
     co_return co_await Flush();
   }
 
@@ -292,6 +316,10 @@ class LogWriter {
     NoteListing();
     Segment segment;
     if (unlisted_.first() != 0) segment.body.mutable_unlisted()->Swap(&unlisted_);
+    if (v1::Settings changed = rights_.TakeChanged(); changed.has_rights()) {
+      *segment.body.mutable_settings() = std::move(changed);
+      header_.set_last_with_settings(header_.number());
+    }
     if (scope_.keyspace.has_value()) segment.body.set_only(*scope_.keyspace);
     for (auto& [id, changes] : std::exchange(changes_, {})) {
       header_.set_newest(std::max(header_.newest(), changes.resolved()));
@@ -365,6 +393,7 @@ class LogWriter {
   uint64_t listed_at_ = 0;
   // This process continues a log, and has not listed the keyspaces yet.
   bool was_stopped_ = false;
+  RightsRecorder rights_;
   // These describe the next segment.
   v1::Gap unlisted_;
   v1::SegmentHeader header_;

@@ -62,6 +62,7 @@ class Replayer {
   absl::Status Add(Segment& segment) {
     const v1::Gap& unlisted = segment.body.unlisted();
     if (unlisted.first() <= timestamp_ && timestamp_ < unlisted.last()) unlisted_ = unlisted;
+    NoteRights(segment.body.settings().rights());
     for (v1::SegmentBody::Changes& changes : *segment.body.mutable_sets()) {
       if (!IsChosen(changes.set())) continue;
       Replayed& replayed = Find(changes.set());
@@ -86,6 +87,10 @@ class Replayer {
     manifest.summary.set_timestamp(timestamp_);
     if (base_.contents.has_settings())
       *manifest.contents.mutable_settings() = base_.contents.settings();
+    if (rights_.head().version() > base_.contents.settings().rights().head().version()) {
+      *manifest.contents.mutable_settings()->mutable_rights() = rights_;
+      manifest.contents.mutable_settings()->clear_rights_are_withheld();
+    }
     for (const std::string& text : base_.contents.left_out()) {
       if (!options_.keyspace.has_value())
         manifest.contents.add_left_out("the backup lacks " + text);
@@ -173,6 +178,13 @@ class Replayer {
 
   bool IsChosen(const v1::KeySet& set) const {
     return options_.keyspace.value_or(set.keyspace()) == set.keyspace();
+  }
+
+  void NoteRights(const auth::v1::State& rights) {
+    // A version is the time of its change, in milliseconds.
+    const uint64_t version = rights.head().version();
+    const auto time_ms = static_cast<uint64_t>(client::UnixTimeOf(timestamp_).count());
+    if (version > rights_.head().version() && version <= time_ms) rights_ = rights;
   }
 
   // The log has the keyspace's latest state with its transactional keys, but may lack the raw ones.
@@ -303,6 +315,8 @@ class Replayer {
   const std::unique_ptr<ChangedKeys> keys_;
   // It is set if the timestamp lies within it.
   v1::Gap unlisted_;
+  // The log's last ones up to the timestamp.
+  auth::v1::State rights_;
   // By IdOf.
   std::map<std::string, Replayed> sets_;
 };

@@ -54,6 +54,7 @@ class Restorer {
       CO_RETURN_IF_ERROR(co_await Verify());
     }
     CO_RETURN_IF_ERROR(co_await CreateKeyspaces());
+    if (options_.before_keys) CO_RETURN_IF_ERROR(co_await options_.before_keys());
     if (is_new) CO_RETURN_IF_ERROR(co_await PrepareRegions());
     restored_.was_complete = fences_.IsComplete();
     progress_.backup_id = original_.manifest.summary.id();

@@ -26,6 +26,8 @@ struct RestoreOptions {
   // The keys that exist there are deleted. Otherwise they make it fail with AlreadyExists.
   bool replaces = false;
   size_t concurrency = 8;
+  // It runs once the checks have passed and the keyspaces exist, before any key is written.
+  std::function<StatusTask()> before_keys = nullptr;
 };
 
 // What is restored: a backup, or one with a log replayed over it (replay.h).

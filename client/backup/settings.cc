@@ -53,18 +53,31 @@ StatusTask FollowKeyspace(Cluster& cluster, const v1::Contents& contents, pb::Pl
   co_return absl::OkStatus();
 }
 
-// What is left out because its keyspace is gone goes to `without_keyspace`.
-StatusTask ApplyTeams(Cluster& cluster, const v1::Settings& wanted, const v1::Settings& present,
-                      std::vector<std::string>& applied,
-                      std::vector<std::string>& without_keyspace) {
-  const auto note = [&](const std::string& name, const absl::Status& status) {
+// Notes the outcome of one change. One whose keyspace is gone holds no other up.
+class Outcomes {
+ public:
+  explicit Outcomes(std::vector<std::string>* applied) : applied_(*applied) {}
+
+  absl::Status Note(const std::string& name, const absl::Status& status) {
     if (absl::IsNotFound(status)) {
-      without_keyspace.emplace_back(Refused(name, status).message());
+      without_keyspace_.emplace_back(Refused(name, status).message());
       return absl::OkStatus();
     }
-    if (status.ok()) applied.push_back(name);
+    if (status.ok()) applied_.push_back(name);
     return Refused(name, status);
-  };
+  }
+  absl::Status Conclude() const {
+    if (without_keyspace_.empty()) return absl::OkStatus();
+    return absl::NotFoundError(fmt::format("{}", fmt::join(without_keyspace_, "; ")));
+  }
+
+ private:
+  std::vector<std::string>& applied_;
+  std::vector<std::string> without_keyspace_;
+};
+
+StatusTask ApplyQuotas(Cluster& cluster, const v1::Settings& wanted, const v1::Settings& present,
+                       Outcomes& outcomes) {
   for (const usage::v1::Quota& quota : wanted.quotas()) {
     const auto is_same = [&quota](usage::v1::Quota one) {
       one.set_keyspace_id(quota.keyspace_id());
@@ -75,18 +88,38 @@ StatusTask ApplyTeams(Cluster& cluster, const v1::Settings& wanted, const v1::Se
     *request.mutable_change() = quota;
     const auto set = co_await cluster.CallPd<usage::v1::SetQuotaResponse>(
         "flotilla.usage.v1.Usage/SetQuota", request);
-    CO_RETURN_IF_ERROR(note("the quota of keyspace " + quota.keyspace(), set.status()));
-  }
-  const std::vector<auth::NamedChange> changes =
-      auth::ChangesToAdd(wanted.rights(), present.rights());
-  for (const auth::NamedChange& one : changes) {
-    auth::v1::ChangeRequest request;
-    *request.mutable_change() = one.change;
-    const auto made =
-        co_await cluster.CallPd<auth::v1::ChangeResponse>("flotilla.auth.v1.Auth/Change", request);
-    CO_RETURN_IF_ERROR(note(one.text, made.status()));
+    CO_RETURN_IF_ERROR(outcomes.Note("the quota of keyspace " + quota.keyspace(), set.status()));
   }
   co_return absl::OkStatus();
+}
+
+// False: some stores that report to PD still lack its present rights.
+TaskOr<bool> AwaitSpread(Cluster& cluster, int attempts) {
+  ReadableRights rights;
+  CO_RETURN_IF_ERROR(co_await UpdateRights(cluster, rights));
+  if (!rights.state.has_value()) co_return true;
+  auth::v1::GetSpreadRequest request;
+  request.set_version(rights.state->head().version());
+  for (int attempt = 0; attempt < attempts; ++attempt) {
+    CO_ASSIGN_OR_RETURN(const auto spread, co_await cluster.CallPd<auth::v1::GetSpreadResponse>(
+                                               "flotilla.auth.v1.Auth/GetSpread", request));
+    if (spread.waiting_stores().empty()) co_return true;
+    CO_RETURN_IF_ERROR(co_await cluster.runtime().Sleep(std::chrono::milliseconds(100)));
+  }
+  co_return false;
+}
+
+// The backup of one keyspace may go to its team, which must not learn the rights of the others.
+auth::v1::State RestrictionsOf(const auth::v1::State& all) {
+  auth::v1::State part;
+  part.mutable_head()->set_version(all.head().version());
+  *part.mutable_head()->mutable_settings() = all.head().settings();
+  *part.mutable_head()->mutable_deleted_users() = all.head().deleted_users();
+  *part.mutable_revoked() = all.revoked();
+  for (const auth::v1::Principal& one : all.principals()) {
+    if (!one.is_group()) part.add_principals()->set_name(one.name());
+  }
+  return part;
 }
 
 }  // namespace
@@ -114,20 +147,26 @@ StatusTask UpdateRights(Cluster& cluster, ReadableRights& rights) {
 }
 
 StatusTask AwaitRights(Cluster& cluster) {
-  constexpr int kAttempts = 50;
-  ReadableRights rights;
-  CO_RETURN_IF_ERROR(co_await UpdateRights(cluster, rights));
-  if (!rights.state.has_value()) co_return absl::OkStatus();
-  auth::v1::GetSpreadRequest request;
-  request.set_version(rights.state->head().version());
-  for (int attempt = 0; attempt < kAttempts; ++attempt) {
-    CO_ASSIGN_OR_RETURN(const auto spread, co_await cluster.CallPd<auth::v1::GetSpreadResponse>(
-                                               "flotilla.auth.v1.Auth/GetSpread", request));
-    if (spread.waiting_stores().empty()) co_return absl::OkStatus();
-    CO_RETURN_IF_ERROR(co_await cluster.runtime().Sleep(std::chrono::milliseconds(100)));
-  }
-  cluster.runtime().Notify("some stores do not enforce the last changes of rights yet");
+  CO_ASSIGN_OR_RETURN(const bool has_spread, co_await AwaitSpread(cluster, /*attempts=*/50));
+  if (!has_spread)
+    cluster.runtime().Notify("some stores do not enforce the last changes of rights yet");
   co_return absl::OkStatus();
+}
+
+TaskOr<v1::Settings> ReadRightsToSave(Cluster& cluster, bool is_whole, ReadableRights& rights) {
+  CO_RETURN_IF_ERROR(co_await UpdateRights(cluster, rights));
+  v1::Settings settings;
+  if (rights.state)
+    *settings.mutable_rights() = is_whole ? *rights.state : RestrictionsOf(*rights.state);
+  if (!rights.is_withheld) co_return settings;
+  // Every role may learn whether the cluster has any rights at all.
+  const auth::v1::GetStatusRequest request;
+  const auto status = co_await cluster.CallPdIfAllowed<auth::v1::GetStatusResponse>(
+      "flotilla.auth.v1.Auth/GetStatus", request);
+  if (!absl::IsPermissionDenied(status.status())) CO_RETURN_IF_ERROR(status.status());
+  settings.mutable_rights();
+  settings.set_rights_are_withheld(!status.ok() || status->version() != 0);
+  co_return settings;
 }
 
 TaskOr<std::vector<usage::v1::Quota>> ReadQuotas(Cluster& cluster) {
@@ -169,42 +208,47 @@ StatusTask AddSettings(Cluster& cluster, v1::Contents& contents) {
   }
   CO_ASSIGN_OR_RETURN(const auto quotas, co_await ReadQuotas(cluster));
   settings.mutable_quotas()->Assign(quotas.begin(), quotas.end());
-  if (contents.has_only()) co_return absl::OkStatus();
   ReadableRights rights;
-  CO_RETURN_IF_ERROR(co_await UpdateRights(cluster, rights));
-  if (rights.is_withheld)
-    contents.add_left_out("users and their rights, which only the role admin may read");
-  if (rights.state && rights.state->head().version() != 0)
-    *settings.mutable_rights() = *rights.state;
+  CO_ASSIGN_OR_RETURN(const v1::Settings saved,
+                      co_await ReadRightsToSave(cluster, !contents.has_only(), rights));
+  settings.MergeFrom(saved);
+  if (saved.rights_are_withheld() && !contents.has_only()) contents.add_left_out(kWithheldRights);
   co_return absl::OkStatus();
 }
 
-std::vector<std::string> NotCarriedBy(const v1::Contents& contents, bool with_settings) {
+std::vector<std::string> NotCarriedBy(const v1::Contents& contents, bool with_settings,
+                                      bool with_rights) {
   std::vector<std::string> names;
   for (const ClusterPart& part : Inventory()) {
-    const bool is_in_settings = with_settings && contents.has_settings() &&
-                                !(contents.has_only() && part.places == "m/rights");
+    const bool is_in_settings =
+        with_settings && contents.has_settings() &&
+        !((contents.has_only() || !with_rights) && part.places == "m/rights");
     if (part.backup == Fate::kLeftOut || (part.backup == Fate::kOnRequest && !is_in_settings))
       names.emplace_back(part.name);
   }
   return names;
 }
 
-TaskOr<std::string> DescribeExposure(Cluster& cluster, const v1::Contents& contents) {
-  if (!contents.settings().has_rights()) co_return std::string();
-  ReadableRights rights;
-  CO_RETURN_IF_ERROR(co_await UpdateRights(cluster, rights));
-  if (!rights.state.has_value()) {
-    co_return std::string(
-        "the backup's cluster had users, but this one has no TLS, so every client has all keys");
+StatusTask ApplyRights(Cluster& cluster, const auth::v1::State& wanted,
+                       std::vector<std::string>& applied) {
+  if (wanted.ByteSizeLong() == 0) co_return absl::OkStatus();
+  ReadableRights present;
+  CO_RETURN_IF_ERROR(co_await UpdateRights(cluster, present));
+  Outcomes outcomes(&applied);
+  const std::vector<auth::NamedChange> changes =
+      auth::ChangesToAdd(wanted, present.state.value_or(auth::v1::State()));
+  for (const auth::NamedChange& one : changes) {
+    auth::v1::ChangeRequest request;
+    *request.mutable_change() = one.change;
+    const auto made =
+        co_await cluster.CallPd<auth::v1::ChangeResponse>("flotilla.auth.v1.Auth/Change", request);
+    CO_RETURN_IF_ERROR(outcomes.Note(one.text, made.status()));
   }
-  const std::vector<std::string> gaps = auth::MissingRestrictions(
-      contents.settings().rights(), *rights.state, cluster.runtime().clock().WallMillis() / 1000);
-  if (gaps.empty()) co_return std::string();
-  co_return fmt::format(
-      "this cluster admits more clients than the backup's did, because it lacks {}; `flotilla "
-      "restore --only-settings` applies the backup's rights",
-      fmt::join(gaps, ", and "));
+  CO_ASSIGN_OR_RETURN(const bool has_spread, co_await AwaitSpread(cluster, /*attempts=*/300));
+  if (has_spread) co_return outcomes.Conclude();
+  co_return absl::UnavailableError(
+      "some stores do not enforce the backup's rights after 30 s; check `flotilla status`, and run "
+      "the command again");
 }
 
 StatusTask ApplySettings(Cluster& cluster, const v1::Contents& contents,
@@ -224,17 +268,15 @@ StatusTask ApplySettings(Cluster& cluster, const v1::Contents& contents,
   v1::Contents own;
   CO_RETURN_IF_ERROR(co_await AddSettings(cluster, own));
   const v1::Settings& present = own.settings();
-  std::vector<std::string> without_keyspace;
+  Outcomes outcomes(&applied);
   for (const pb::PlacementRule& saved : wanted.rules()) {
     const std::string name = fmt::format("placement rule {}/{}", saved.group(), saved.id());
     pb::SetPlacementRuleRequest request;
     pb::PlacementRule& rule = *request.mutable_rule() = saved;
-    const absl::Status moved = Refused(name, co_await FollowKeyspace(cluster, contents, rule));
-    if (absl::IsNotFound(moved)) {
-      without_keyspace.emplace_back(moved.message());
+    if (const absl::Status moved = co_await FollowKeyspace(cluster, contents, rule); !moved.ok()) {
+      CO_RETURN_IF_ERROR(outcomes.Note(name, moved));
       continue;
     }
-    CO_RETURN_IF_ERROR(moved);
     if (std::ranges::any_of(present.rules(), [&](auto& one) { return AreSame(one, rule); }))
       continue;
     const auto set = co_await cluster.CallPd<pb::SetPlacementRuleResponse>(
@@ -254,9 +296,8 @@ StatusTask ApplySettings(Cluster& cluster, const v1::Contents& contents,
     CO_RETURN_IF_ERROR(Refused(name, co_await cluster.ChangeJobs(change)));
     applied.push_back(name);
   }
-  CO_RETURN_IF_ERROR(co_await ApplyTeams(cluster, wanted, present, applied, without_keyspace));
-  if (without_keyspace.empty()) co_return absl::OkStatus();
-  co_return absl::NotFoundError(fmt::format("{}", fmt::join(without_keyspace, "; ")));
+  CO_RETURN_IF_ERROR(co_await ApplyQuotas(cluster, wanted, present, outcomes));
+  co_return outcomes.Conclude();
 }
 
 }  // namespace flotilla::backup

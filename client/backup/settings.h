@@ -11,6 +11,10 @@
 
 namespace flotilla::backup {
 
+// In Contents.left_out. Stored backups have it, so it must not change.
+inline constexpr char kWithheldRights[] =
+    "users and their rights, which only the role admin may read";
+
 // A cluster's users and their rights, as far as the caller may see them.
 struct ReadableRights {
   // Unset: the cluster has no TLS, or withholds them.
@@ -23,17 +27,22 @@ StatusTask UpdateRights(Cluster& cluster, ReadableRights& rights);
 StatusTask AwaitRights(Cluster& cluster);
 TaskOr<std::vector<usage::v1::Quota>> ReadQuotas(Cluster& cluster);
 
+// Updates `rights`, and returns them as a backup or log records them. Unless that `is_whole`, it
+// gets only what keeps clients out.
+TaskOr<v1::Settings> ReadRightsToSave(Cluster& cluster, bool is_whole, ReadableRights& rights);
 // What the caller may not see is named as left out.
 StatusTask AddSettings(Cluster& cluster, v1::Contents& contents);
 
 // The parts of a cluster that a backup with these contents, or its restore, does not carry over.
-std::vector<std::string> NotCarriedBy(const v1::Contents& contents, bool with_settings);
-// Says in a sentence why more clients may reach restored keys in `cluster` than in the backup's.
-// Empty: nothing suggests that.
-TaskOr<std::string> DescribeExposure(Cluster& cluster, const v1::Contents& contents);
+std::vector<std::string> NotCarriedBy(const v1::Contents& contents, bool with_settings,
+                                      bool with_rights = true);
 
-// Sets those of a backup, and removes none. Rules follow their keyspaces, which have other ids now.
-// It adds a phrase to `applied` for each setting that it changes.
+// Adds what the cluster lacks of `wanted`, and waits until the stores enforce it. It adds a phrase
+// to `applied` for each change. NotFound: it has left out only the grants on missing keyspaces.
+StatusTask ApplyRights(Cluster& cluster, const auth::v1::State& wanted,
+                       std::vector<std::string>& applied);
+// Sets the others of a backup, and removes none. Rules follow their keyspaces, which have other ids
+// now. It adds a phrase to `applied` for each setting that it changes.
 StatusTask ApplySettings(Cluster& cluster, const v1::Contents& contents,
                          std::vector<std::string>& applied);
 

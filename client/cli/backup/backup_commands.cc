@@ -68,12 +68,14 @@ Result Describe(const Manifest& manifest) {
   for (const std::string& id : summary.needs()) result.text += fmt::format("needs backup {}\n", id);
   if (const backup::v1::Settings& settings = manifest.contents.settings();
       manifest.contents.has_settings()) {
+    // The backup of one keyspace has only the names of users, which no restore creates.
+    const int principals = manifest.contents.has_only() ? 0 : settings.rights().principals_size();
     result.json["settings"] = {{"options", settings.options_size()},
                                {"rules", settings.rules_size()},
                                {"schedules", settings.schedules_size()},
                                {"quotas", settings.quotas_size()},
-                               {"users_and_groups", settings.rights().principals_size()}};
-    if (const int principals = settings.rights().principals_size(); principals > 0) {
+                               {"users_and_groups", principals}};
+    if (principals > 0) {
       result.text += fmt::format(
           "users and groups: {}; `flotilla restore --settings` creates them\n", principals);
     }

@@ -1,5 +1,6 @@
 // `flotilla restore`.
 #include <spdlog/fmt/fmt.h>
+#include <spdlog/fmt/ranges.h>
 
 #include <CLI/App.hpp>
 #include <algorithm>
@@ -13,6 +14,7 @@
 #include "client/backup/choice.h"
 #include "client/backup/replay.h"
 #include "client/backup/restore_fences.h"
+#include "client/backup/restore_rights.h"
 #include "client/backup/settings.h"
 #include "client/cli/backup/archive_command.h"
 #include "client/cli/data/kv_keys.h"
@@ -49,10 +51,19 @@ class RestoreCommand final : public ArchiveCommand {
         "End an interrupted restore that had the same arguments, or without a location any");
     app.get_option("location")->required(false);
     app.add_flag("--settings", applies_settings_,
-                 "Then also set the backup's options, placement rules, schedules, quotas and users")
+                 "Also set the backup's options, placement rules, schedules, quotas and users")
         ->excludes("--cancel");
     app.add_flag("--only-settings", has_no_keys_, "Set these, and restore no keys")
         ->excludes("--cancel", "--settings", "--replace", "--as", "--prefix");
+    app.add_flag("--keep-rights", keeps_rights_,
+                 "Leave this cluster's rights as they are, even if it admits more clients than the "
+                 "backup's did")
+        ->excludes("--cancel");
+    app.add_flag(
+           "--readmit", readmits_,
+           "With --settings or --only-settings: also bring back the users, grants and issuers "
+           "that were removed after the backup")
+        ->excludes("--keep-rights");
     app_ = &app;
     DeclareKey(app);
     DeclareConcurrency(app, options_.concurrency);
@@ -94,12 +105,14 @@ class RestoreCommand final : public ArchiveCommand {
 
   absl::StatusOr<Result> Use(CommandContext& context, const backup::Archive& archive) override {
     if (yes_ && !options_.replaces) return Misuse("--yes requires --replace");
+    if (readmits_ && !with_settings())
+      return Misuse("--readmit requires --settings or --only-settings");
     options_.cluster_id = cluster_id_;
     options_.keyspace = ScopeOf(context).keyspace;
     if (!options_.keyspace.has_value() && !(prefix_ + options_.new_name).empty()) {
       return Misuse("--as and --prefix need --keyspace; the default one is called DEFAULT");
     }
-    if (options_.keyspace.has_value() && (applies_settings_ || has_no_keys_)) {
+    if (options_.keyspace.has_value() && with_settings()) {
       return Misuse(
           "settings are the whole cluster's: apply them with --only-settings and no --keyspace");
     }
@@ -119,7 +132,7 @@ class RestoreCommand final : public ArchiveCommand {
     }
     ASSIGN_OR_RETURN(backup::Original original, std::move(chosen));
     const backup::Manifest& manifest = original.manifest;
-    if ((applies_settings_ || has_no_keys_) && !manifest.contents.has_settings()) {
+    if (with_settings() && !manifest.contents.has_settings()) {
       return absl::FailedPreconditionError(fmt::format(
           "backup {} has no settings; restore it without --settings and --only-settings",
           manifest.summary.id()));
@@ -133,9 +146,28 @@ class RestoreCommand final : public ArchiveCommand {
                     fmt::format("cancelled the restore of backup {}; its ranges are {}\n", id,
                                 is_empty ? "empty" : "as they were")};
     }
-    if (has_no_keys_)
+    return Restore(context, runtime, cluster, archive, original);
+  }
+
+  bool with_settings() const { return applies_settings_ || has_no_keys_; }
+
+  absl::StatusOr<Result> Restore(CommandContext& context, backup::ThreadRuntime& runtime,
+                                 backup::Cluster& cluster, const backup::Archive& archive,
+                                 backup::Original& original) {
+    const backup::Manifest& manifest = original.manifest;
+    if (!keeps_rights_) {
+      const backup::RightsOptions wanted{!has_no_keys_, with_settings(), readmits_};
+      ASSIGN_OR_RETURN(rights_,
+                       runtime.Run(backup::PlanRights(cluster, archive, manifest, wanted)));
+      if (!has_no_keys_)
+        RETURN_IF_ERROR(runtime.Run(backup::CheckStaysDisabled(cluster, manifest, options_)));
+    }
+    if (has_no_keys_) {
+      rights_outcome_ = runtime.Run(backup::ApplyRights(cluster, rights_, applied_));
       return Finish(runtime, cluster, manifest, {{{"id", manifest.summary.id()}}, ""});
+    }
     if (options_.replaces) RETURN_IF_ERROR(Confirm(context.console, yes_, Warning(manifest)));
+    options_.before_keys = [this, &cluster] { return CloseKeys(cluster); };
     backup::Progress progress;
     const absl::StatusOr<backup::Restored> restored =
         WithProgressBar(context, runtime, archive, "restored",
@@ -151,51 +183,57 @@ class RestoreCommand final : public ArchiveCommand {
                     progress.backup_id, at_.empty() ? "" : " with " + original.id));
   }
 
-  // Completes `result`, and applies the settings if that was asked for.
+  backup::StatusTask CloseKeys(backup::Cluster& cluster) {
+    rights_outcome_ = co_await backup::ApplyRights(cluster, rights_, applied_);
+    // A missing grant opens nothing.
+    co_return absl::IsNotFound(rights_outcome_) ? absl::OkStatus() : rights_outcome_;
+  }
+
+  // Completes `result`, and applies the other settings if that was asked for.
   Result Finish(backup::ThreadRuntime& runtime, backup::Cluster& cluster,
-                const backup::Manifest& manifest, Result result) const {
+                const backup::Manifest& manifest, Result result) {
     if (!incomplete_.empty()) result.json["newer_without_manifest"] = incomplete_;
-    const bool with_settings = applies_settings_ || has_no_keys_;
-    if (with_settings) result = ApplySettings(runtime, cluster, manifest, std::move(result));
-    AddNotCarried(backup::NotCarriedBy(manifest.contents, with_settings), result);
-    result.json["warnings"] = Json::array();
-    const auto warn = [&result](const std::string& text) {
-      if (text.empty()) return;
-      result.json["warnings"].push_back(text);
-      result.text += fmt::format("warning: {}\n", text);
-    };
-    warn(runtime.Run(backup::DescribeExposure(cluster, manifest.contents))
-             .value_or("this cluster's rights could not be compared with the backup's"));
-    if (with_settings && manifest.contents.settings().has_rights()) {
-      warn(
-          fmt::format("the rights are those of backup {}: repeat the revocations and the deletions "
-                      "of users that came later",
-                      manifest.summary.id()));
+    absl::Status status;
+    if (with_settings())
+      status = runtime.Run(backup::ApplySettings(cluster, manifest.contents, applied_));
+    result.json["settings"] = applied_;
+    for (const std::string& setting : applied_) result.text += fmt::format("set {}\n", setting);
+    std::vector<std::string> failures;
+    if (!status.ok())
+      failures.push_back(std::string(status.message()) + "; --only-settings tries again");
+    if (!rights_outcome_.ok()) {
+      failures.push_back(std::string(rights_outcome_.message()) +
+                         "; --only-settings --readmit tries again");
+    }
+    result.complaint = fmt::format("{}", fmt::join(failures, "\nflotilla: "));
+    if (!failures.empty()) result.code = ExitCode::kFailed;
+    if (with_settings() && applied_.empty() && failures.empty())
+      result.text += "no setting had to change\n";
+    AddNotCarried(backup::NotCarriedBy(manifest.contents, with_settings(), !keeps_rights_), result);
+    AddWarnings(manifest, cluster.id(), result);
+    return result;
+  }
+
+  void AddWarnings(const backup::Manifest& manifest, uint64_t cluster_id, Result& result) const {
+    std::vector<std::string> warnings;
+    if (!keeps_rights_ && manifest.summary.cluster_id() != cluster_id &&
+        manifest.contents.settings().rights().head().version() != 0) {
+      warnings.emplace_back(
+          "repeat the revocations and the deletions of users that came after the location's last "
+          "backup or log");
     }
     for (const backup::v1::KeySet& set : manifest.contents.sets()) {
       const bool is_restored =
           !has_no_keys_ && options_.keyspace.value_or(set.keyspace()) == set.keyspace();
       if (!is_restored || !set.is_disabled() || !set.transactional()) continue;
-      warn(fmt::format(
-          "keyspace {} was disabled; its copy is disabled only if this restore has created it",
-          set.keyspace()));
+      warnings.push_back(fmt::format("keyspace {} was disabled, and so is its copy{}",
+                                     set.keyspace(),
+                                     keeps_rights_ || manifest.summary.cluster_id() == cluster_id
+                                         ? " if this restore has created it"
+                                         : ""));
     }
-    return result;
-  }
-
-  static Result ApplySettings(backup::ThreadRuntime& runtime, backup::Cluster& cluster,
-                              const backup::Manifest& manifest, Result result) {
-    std::vector<std::string> applied;
-    const absl::Status status =
-        runtime.Run(backup::ApplySettings(cluster, manifest.contents, applied));
-    result.json["settings"] = applied;
-    for (const std::string& setting : applied) result.text += fmt::format("set {}\n", setting);
-    if (applied.empty() && status.ok())
-      result.text += "the settings are those of the backup already\n";
-    if (status.ok()) return result;
-    result.complaint = std::string(status.message()) + "; --only-settings tries again";
-    result.code = ExitCode::kFailed;
-    return result;
+    result.json["warnings"] = warnings;
+    for (const std::string& text : warnings) result.text += fmt::format("warning: {}\n", text);
   }
 
   absl::StatusOr<backup::Original> Choose(CommandContext& context, backup::ThreadRuntime& runtime,
@@ -298,6 +336,13 @@ class RestoreCommand final : public ArchiveCommand {
   bool cancels_ = false;
   bool applies_settings_ = false;
   bool has_no_keys_ = false;
+  bool keeps_rights_ = false;
+  bool readmits_ = false;
+  // What the cluster gets before the keys, and how that has ended.
+  auth::v1::State rights_;
+  absl::Status rights_outcome_;
+  // A phrase for each setting that has changed.
+  std::vector<std::string> applied_;
   const CLI::App* app_ = nullptr;
 };
 

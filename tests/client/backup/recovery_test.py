@@ -91,6 +91,8 @@ class KeysTest(unittest.TestCase):
         self.assertIn("not enabled", self.other.cli(*ORDERS, "kv", "get", "k", code=1))
         set_state(self.other, "ENABLED")
         self.assertEqual(self.other.cli(*ORDERS, "kv", "get", "k")["value"], "paid")
+        refusal = self.other.cli("restore", folder, "--at", "latest", "--replace", "--yes", code=1)
+        self.assertIn("its original was disabled", refusal)
 
         sorted(folder.glob("log-*/*.changes"))[-2].unlink()
         [log] = json.loads(site.run("--json", "backup", "list", folder, code=MISMATCH).stdout)["logs"]
@@ -192,16 +194,49 @@ class RightsTest(unittest.TestCase):
         self.assertIn("every client has all its keys", site.cli(*mirror, "--to-no-tls")["left_out"][-1])
         self.assertEqual(plain.cli(*ORDERS, "kv", "get", "k")["value"], "paid")
 
-    def test_a_restore_warns_if_it_opens_the_keys(self):
-        site, folder = self.site, self.site.directory / "b"
+    def test_a_restore_does_not_open_the_keys(self):
+        site, other, folder = self.site, self.other, self.site.directory / "b"
         site.cli("access", "set", "--mode", "enforce")
-        site.cli("revoke", "--cert", self.shop["FLOTILLA_CERT"])
+        site.cli("revoke", "--cert", (stolen := self.add_user(site, "stolen"))["FLOTILLA_CERT"])
         self.assertNotIn("users and their rights", site.cli("backup", "create", folder)["not_carried"])
-        restored = self.other.cli("restore", folder)
-        self.assertIn("users and their rights", restored["not_carried"])
-        self.assertRegex(restored["warnings"][0], "access mode enforce, and 1 of the users, and 1 of the revocations")
-        [warning] = self.other.cli("restore", folder, "--only-settings")["warnings"]
-        self.assertIn("repeat the revocations", warning)
+        site.cli("backup", "create", part := site.directory / "part", "--keyspace", "orders")
+        site.cli("backup", "create", own := site.directory / "own", "--keyspace", "orders", variables=self.shop)
+        for words in [folder], [folder, "--keyspace", "orders"], [part], [part, "--settings"]:
+            self.assertIn("lacks the access mode enforce", other.cli("restore", *words, code=1))
+        self.assertIn("without the role admin", other.cli("restore", own, code=1))
+        self.assertNotIn("orders", other.run("keyspace", "list").stdout)
+        plain = self.enterContext(Site())
+        self.assertIn("it has no TLS", plain.cli("restore", folder, code=1))
+        self.assertIn("users and their rights", plain.cli("restore", folder, "--keep-rights")["not_carried"])
+
+        other.cli("access", "set", "--mode", "enforce")
+        other.cli("restore", part)
+        self.assertIn("revoked", other.cli(*ORDERS, "kv", "get", "k", variables=stolen, code=1))
+        other.cli("restore", folder, "--settings", "--replace", "--yes")
+        self.assert_reads([self.shop], refused=[stolen, self.client])
+
+    def test_what_was_taken_away_after_a_backup_stays_so(self):
+        site, other, folder = self.site, self.other, self.site.directory / "b"
+        revoked, deleted, demoted = (self.add_user(site, name) for name in ("revoked", "deleted", "demoted"))
+        site.cli("backup", "create", old := site.directory / "old")
+        log = Job(site, self.addCleanup, "backup", "log", folder)
+        await_that("the log has its backup", lambda: list(folder.glob("*/manifest.jsonl")))
+        logged = self.add_user(site, "logged")
+        log.reach(site.now())
+        log.reach(moment := site.now())
+        site.cli("revoke", "--cert", revoked["FLOTILLA_CERT"])
+        site.cli("user", "delete", "deleted", "--yes")
+        site.cli("revoke", "demoted", "--keyspace", "orders")
+        self.assertEqual(log.end(signal.SIGINT)[0], 0)
+        other.cli("restore", folder, "--at", moment, "--settings")
+        self.assert_reads([self.shop, logged], refused=[revoked, deleted, demoted])
+
+        for cluster in site, other:
+            self.assertIn("user deleted, which had been deleted", cluster.cli("restore", old, "--only-settings", code=1))
+            cluster.cli("restore", old, "--replace", "--yes")
+        self.assert_reads([self.shop], refused=[revoked, deleted, demoted])
+        other.cli("restore", old, "--only-settings", "--readmit")
+        self.assert_reads([demoted], refused=[revoked, deleted])
 
 
 if __name__ == "__main__":
