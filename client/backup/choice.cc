@@ -60,6 +60,14 @@ absl::Status CheckOneCluster(const Archive& archive, const std::vector<Listed>& 
                                                    fmt::join(choices, ", or ")));
 }
 
+std::vector<std::string> UsableKeyspacesLeftOut(const v1::Contents& contents) {
+  std::vector<std::string> phrases;
+  for (const std::string& text : contents.left_out()) {
+    if (text.ends_with(", which is not enabled")) phrases.push_back(text);
+  }
+  return phrases;
+}
+
 std::string ScopeText(const v1::Contents& contents) {
   return contents.only().empty() ? "the plain keys" : "keyspace " + contents.only();
 }

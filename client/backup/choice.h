@@ -12,6 +12,11 @@
 
 namespace flotilla::backup {
 
+// In Contents.left_out of the backup that a log makes. Stored backups have it, so it must not
+// change.
+inline constexpr char kDeletedRanges[] =
+    "the raw keys of large ranges that were deleted while it was made";
+
 // Whether a backup or log with that `only` has all keys of `keyspace`; both are as in Scope.
 template <typename Message>
 bool Covers(const Message& message, const std::optional<std::string>& keyspace) {
@@ -31,6 +36,10 @@ absl::StatusOr<Manifest> NewestBackup(const Archive& archive, std::optional<uint
 absl::StatusOr<Manifest> BackupToRestore(const Archive& archive, std::optional<uint64_t> cluster_id,
                                          const std::optional<std::string>& keyspace,
                                          std::vector<std::string>& incomplete);
+
+// The phrases of `left_out` that name keyspaces whose keys could still be used. Old backups have
+// left disabled keyspaces out.
+std::vector<std::string> UsableKeyspacesLeftOut(const v1::Contents& contents);
 
 // "keyspace shop". REQUIRES: it has only some keys.
 std::string ScopeText(const v1::Contents& contents);

@@ -24,8 +24,6 @@ constexpr env::Duration kLongestSavePause = std::chrono::minutes(10);
 // A part with more files would make restores slow, so it is stored anew.
 constexpr int kMaxFilesOfPart = 16;
 constexpr int kAttemptsAtOneState = 3;
-constexpr char kDeletedRanges[] =
-    "the raw keys of large ranges that were deleted while it was made";
 constexpr char kDroppedTables[] = "the rows of tables that TiDB had dropped";
 
 // The rows that turn `before` into `now`.

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "client/backup/changed_keys.h"
+#include "client/backup/choice.h"
 #include "client/backup/cluster_feed.h"
 #include "client/toolkit/time_text.h"
 #include "common/base/bytes.h"
@@ -57,6 +58,8 @@ class Replayer {
         keys_(std::move(keys)) {}
 
   const Manifest& base() const { return base_; }
+  // After Plan. They are as in Original.
+  const std::vector<std::string>& defects() const { return defects_; }
 
   // From the newest segment back.
   absl::Status Add(Segment& segment) {
@@ -66,6 +69,7 @@ class Replayer {
     for (v1::SegmentBody::Changes& changes : *segment.body.mutable_sets()) {
       if (!IsChosen(changes.set())) continue;
       Replayed& replayed = Find(changes.set());
+      if (replayed.gone_by == 0) replayed.gone_by = std::max(later_gone_by_, unlisted.last());
       replayed.resolved = std::max(replayed.resolved, changes.resolved());
       replayed.segment = segment.header.number();
       replayed.is_interrupted |= replayed.absent_at != 0;
@@ -75,26 +79,22 @@ class Replayer {
       if (replayed.segment == segment.header.number()) continue;
       replayed.absent_at = std::max(replayed.absent_at, segment.header.resolved());
     }
+    // A log without `gaps_since` has also dropped keyspaces that were only disabled.
+    later_gone_by_ = segment.header.gaps_since() == 0
+                         ? UINT64_MAX
+                         : std::max(segment.header.resolved(), unlisted.last());
     return absl::OkStatus();
   }
 
   // After all segments.
   absl::StatusOr<Manifest> Plan() {
     for (const v1::KeySet& set : base_.contents.sets()) {
-      if (IsChosen(set)) Find(set).base = &set;
+      if (!IsChosen(set)) continue;
+      Replayed& replayed = Find(set);
+      replayed.base = &set;
+      if (replayed.gone_by == 0) replayed.gone_by = later_gone_by_;
     }
-    Manifest manifest{base_.summary, {}};
-    manifest.summary.set_timestamp(timestamp_);
-    if (base_.contents.has_settings())
-      *manifest.contents.mutable_settings() = base_.contents.settings();
-    if (rights_.head().version() > base_.contents.settings().rights().head().version()) {
-      *manifest.contents.mutable_settings()->mutable_rights() = rights_;
-      manifest.contents.mutable_settings()->clear_rights_are_withheld();
-    }
-    for (const std::string& text : base_.contents.left_out()) {
-      if (!options_.keyspace.has_value())
-        manifest.contents.add_left_out("the backup lacks " + text);
-    }
+    Manifest manifest = PlanWithoutSets();
     std::vector<Replayed*> by_age;
     by_age.reserve(sets_.size());
     for (auto& [id, replayed] : sets_) by_age.push_back(&replayed);
@@ -110,6 +110,7 @@ class Replayer {
       if (owner != owners.end() && owner->second != set.keyspace_id()) continue;
       const auto [is_restored, remark] = Judge(*replayed);
       if (!remark.empty()) manifest.contents.add_left_out(remark);
+      if (!remark.empty() && !WasDeleted(*replayed)) defects_.push_back(remark);
       if (!is_restored) continue;
       owners[set.keyspace()] = set.keyspace_id();
       v1::KeySet& restored = *manifest.contents.add_sets() = set;
@@ -118,9 +119,10 @@ class Replayer {
       if (LacksRawKeys(set)) unlogged.insert(set.keyspace());
     }
     if (!unlogged.empty()) {
-      manifest.contents.add_left_out(fmt::format(
+      defects_.push_back(fmt::format(
           "the raw keys of these keyspaces have no history, and backup {} has none of them: {}",
           base_.summary.id(), fmt::join(unlogged, ", ")));
+      manifest.contents.add_left_out(defects_.back());
     }
     const auto is_backed_up = [](const Replayed* one) { return one->base != nullptr; };
     if (unlisted_.last() != 0 &&
@@ -171,6 +173,8 @@ class Replayer {
     uint64_t segment = 0;
     uint64_t absent_at = 0;
     bool is_interrupted = false;
+    // If the log ends for the set, its keyspace was deleted by this timestamp at the latest.
+    uint64_t gone_by = 0;
     std::vector<std::pair<KeyRange, uint64_t>> deletions = {};
     // The same without overlaps, from start to end.
     std::map<std::string, std::string, std::less<>> deleted = {};
@@ -178,6 +182,25 @@ class Replayer {
 
   bool IsChosen(const v1::KeySet& set) const {
     return options_.keyspace.value_or(set.keyspace()) == set.keyspace();
+  }
+
+  Manifest PlanWithoutSets() {
+    Manifest manifest{base_.summary, {}};
+    manifest.summary.set_timestamp(timestamp_);
+    if (base_.contents.has_settings())
+      *manifest.contents.mutable_settings() = base_.contents.settings();
+    if (rights_.head().version() > base_.contents.settings().rights().head().version()) {
+      *manifest.contents.mutable_settings()->mutable_rights() = rights_;
+      manifest.contents.mutable_settings()->clear_rights_are_withheld();
+    }
+    for (const std::string& text : base_.contents.left_out()) {
+      if (!options_.keyspace.has_value())
+        manifest.contents.add_left_out("the backup lacks " + text);
+    }
+    for (const std::string& text : UsableKeyspacesLeftOut(base_.contents)) {
+      if (!options_.keyspace.has_value()) defects_.push_back("the backup lacks " + text);
+    }
+    return manifest;
   }
 
   void NoteRights(const auth::v1::State& rights) {
@@ -192,6 +215,12 @@ class Replayer {
     set.set_transactional(true);
     const auto logged = sets_.find(IdOf(set));
     return (logged == sets_.end() ? set : logged->second.set).is_disabled();
+  }
+
+  // Its keyspace did not exist at the timestamp, so nothing is missing without it.
+  bool WasDeleted(const Replayed& replayed) const {
+    return HasFeed(replayed.set, has_raw_history_) && replayed.resolved < timestamp_ &&
+           replayed.gone_by <= timestamp_;
   }
 
   bool LacksRawKeys(v1::KeySet set) const {
@@ -251,7 +280,8 @@ class Replayer {
     }
     if (replayed.resolved < timestamp_) {
       return {false,
-              fmt::format("the {} were deleted; the log has them until {}", NameOf(set),
+              fmt::format("the {} were deleted{}; the log has them until {}", NameOf(set),
+                          WasDeleted(replayed) ? "" : " or disabled, perhaps only after that time",
                           TimestampText(std::max(replayed.resolved, base_.summary.timestamp())))};
     }
     if (replayed.is_interrupted ||
@@ -317,6 +347,9 @@ class Replayer {
   v1::Gap unlisted_;
   // The log's last ones up to the timestamp.
   auth::v1::State rights_;
+  // As `gone_by`, for the sets that the last added segment lacks.
+  uint64_t later_gone_by_ = UINT64_MAX;
+  std::vector<std::string> defects_;
   // By IdOf.
   std::map<std::string, Replayed> sets_;
 };
@@ -353,6 +386,7 @@ TaskOr<Original> ReplayFrom(Runtime& runtime, const Archive& archive, uint64_t t
   if (chosen.only.has_value()) manifest.contents.set_only(*chosen.only);
   Original original;
   original.manifest = std::move(manifest);
+  original.defects = replayer->defects();
   original.id = fmt::format("--at {}", timestamp);
   original.check_files = [&archive, replayer] { return archive.CheckFiles(replayer->base()); };
   original.read_part = std::bind_front(&Replayer::Read, replayer);

@@ -1,11 +1,13 @@
 #include "client/backup/restore.h"
 
 #include <spdlog/fmt/fmt.h>
+#include <spdlog/fmt/ranges.h>
 
 #include <algorithm>
 #include <optional>
 #include <utility>
 
+#include "client/backup/choice.h"
 #include "client/backup/restore_fences.h"
 #include "client/backup/restore_room.h"
 #include "common/base/bytes.h"
@@ -347,10 +349,27 @@ class Restorer {
 
 }  // namespace
 
-Original Original::Of(const Archive& archive, const Manifest& manifest) {
-  return {manifest, manifest.summary.id(),
-          [&archive, manifest] { return archive.CheckFiles(manifest); },
-          std::bind_front(&Archive::ReadPart, &archive)};
+Original Original::Of(const Archive& archive, const Manifest& manifest,
+                      const RestoreOptions& options) {
+  Original original{manifest, manifest.summary.id(),
+                    [&archive, manifest] { return archive.CheckFiles(manifest); },
+                    std::bind_front(&Archive::ReadPart, &archive)};
+  if (std::ranges::count(manifest.contents.left_out(), kDeletedRanges) > 0) {
+    original.defects.push_back(
+        fmt::format("without --at and its log, the backup lacks {}", kDeletedRanges));
+  }
+  if (options.keyspace.has_value()) return original;
+  for (const std::string& text : UsableKeyspacesLeftOut(manifest.contents))
+    original.defects.push_back("the backup lacks " + text);
+  return original;
+}
+
+absl::Status CheckComplete(const Original& original, const RestoreOptions& options) {
+  if (original.defects.empty() || options.allows_partial) return absl::OkStatus();
+  return absl::FailedPreconditionError(fmt::format(
+      "keys would be missing or outdated, so nothing was restored: {}. Choose another backup, time "
+      "or keyspace, or restore the rest with --partial",
+      fmt::join(original.defects, "; ")));
 }
 
 TaskOr<Restored> Restore(Cluster& cluster, Original& original, const RestoreOptions& options,
@@ -360,7 +379,8 @@ TaskOr<Restored> Restore(Cluster& cluster, Original& original, const RestoreOpti
     const absl::StatusOr<Restored> restored = co_await restorer.Run();
     if (!restorer.has_met_damage() || !original.from_older_backup) co_return restored;
     absl::StatusOr<Original> older = co_await original.from_older_backup();
-    if (!older.ok()) co_return restored;
+    if (!older.ok() || (original.defects.empty() && !CheckComplete(*older, options).ok()))
+      co_return restored;
     Restorer canceller(cluster, original, options, progress);
     const absl::StatusOr<bool> cancelled = co_await canceller.Cancel(&*older);
     if (!cancelled.ok() && !absl::IsNotFound(cancelled.status())) co_return restored;

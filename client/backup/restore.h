@@ -26,6 +26,8 @@ struct RestoreOptions {
   // The keys that exist there are deleted. Otherwise they make it fail with AlreadyExists.
   bool replaces = false;
   size_t concurrency = 8;
+  // It also restores an original that lacks keys.
+  bool allows_partial = false;
   // It runs once the checks have passed and the keyspaces exist, before any key is written.
   std::function<StatusTask()> before_keys = nullptr;
 };
@@ -33,7 +35,8 @@ struct RestoreOptions {
 // What is restored: a backup, or one with a log replayed over it (replay.h).
 struct Original {
   // `archive` must outlive it.
-  static Original Of(const Archive& archive, const Manifest& manifest);
+  static Original Of(const Archive& archive, const Manifest& manifest,
+                     const RestoreOptions& options = {});
 
   Manifest manifest;
   // The same restore has the same one when it is continued.
@@ -44,6 +47,8 @@ struct Original {
   std::function<absl::StatusOr<PartRows>(const v1::KeySet&, const v1::Part&)> read_part;
   // The same keys from an older backup, if this one is damaged. It is null without a log.
   std::function<TaskOr<Original>()> from_older_backup = nullptr;
+  // Why some of the chosen keys are missing, or are of another time, in sentences.
+  std::vector<std::string> defects = {};
 };
 
 struct Restored {
@@ -54,6 +59,9 @@ struct Restored {
   // An earlier call has written the rows, so there are no counts.
   bool was_complete = false;
 };
+
+// FailedPrecondition: it has defects, and the options do not allow that.
+absl::Status CheckComplete(const Original& original, const RestoreOptions& options);
 
 // `progress.backup_id` is set while regions may be fenced. If the backup is damaged and an older
 // one can stand in, `original` is replaced.

@@ -55,6 +55,9 @@ class RestoreCommand final : public ArchiveCommand {
         ->excludes("--cancel");
     app.add_flag("--only-settings", has_no_keys_, "Set these, and restore no keys")
         ->excludes("--cancel", "--settings", "--replace", "--as", "--prefix");
+    app.add_flag("--partial", options_.allows_partial,
+                 "Restore even if the backup or log lacks some keys")
+        ->excludes("--cancel", "--only-settings");
     app.add_flag("--keep-rights", keeps_rights_,
                  "Leave this cluster's rights as they are, even if it admits more clients than the "
                  "backup's did")
@@ -155,6 +158,7 @@ class RestoreCommand final : public ArchiveCommand {
                                  backup::Cluster& cluster, const backup::Archive& archive,
                                  backup::Original& original) {
     const backup::Manifest& manifest = original.manifest;
+    if (!has_no_keys_) RETURN_IF_ERROR(backup::CheckComplete(original, options_));
     if (!keeps_rights_) {
       const backup::RightsOptions wanted{!has_no_keys_, with_settings(), readmits_};
       ASSIGN_OR_RETURN(rights_,
@@ -245,12 +249,18 @@ class RestoreCommand final : public ArchiveCommand {
                        id_.empty() ? backup::BackupToRestore(archive, cluster_id_,
                                                              options_.keyspace, incomplete_)
                                    : archive.Read(id_));
-      if (!incomplete_.empty()) {
-        runtime.Notify(fmt::format(
-            "backup {} is newer than {}, but has no manifest: it is unfinished or damaged",
-            incomplete_.back(), manifest.summary.id()));
+      for (const std::string& id : incomplete_) {
+        if (cancels_ || !absl::IsNotFound(archive.ReadUnfinished(id).status())) continue;
+        return absl::DataLossError(fmt::format(
+            "backup {} is newer than {}, but has lost its manifest; delete it, or give the id of "
+            "another backup",
+            id, manifest.summary.id()));
       }
-      return backup::Original::Of(archive, manifest);
+      if (!incomplete_.empty()) {
+        runtime.Notify(fmt::format("backup {} is newer than {}, but unfinished", incomplete_.back(),
+                                   manifest.summary.id()));
+      }
+      return backup::Original::Of(archive, manifest, options_);
     }
     const auto age_ms = [&](uint64_t timestamp) {
       return context.clock.WallMillis() - client::UnixTimeOf(timestamp).count();

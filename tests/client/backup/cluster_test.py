@@ -292,13 +292,16 @@ class BackupTest(BackupCase):
         for name in "shop", "stock":
             self.assertIn(f"there is no keyspace {name}", ended.stderr)
 
-    def test_a_newer_backup_without_a_manifest_is_named(self):
+    def test_an_older_backup_stands_in_for_an_unfinished_one_but_not_for_a_damaged_one(self):
         keys = self.keyspace()
         ids = [self.cli("backup", "create", self.folder, *keys)["id"] for _ in range(2)]
-        (self.folder / ids[1] / "manifest.jsonl").unlink()
+        unfinished = (self.folder / ids[1] / "manifest.jsonl").rename(self.folder / ids[1] / "unfinished.jsonl")
         ended = self.old.run("restore", self.folder, "--replace", "--yes")
         self.assertIn(f"backup {ids[1]} is newer than {ids[0]}", ended.stderr)
         self.assertEqual(self.cli("restore", self.folder, "--replace", "--yes")["newer_without_manifest"], ids[1:])
+        unfinished.rename(unfinished.with_name("other"))
+        self.assertIn("has lost its manifest", self.cli("restore", self.folder, "--replace", "--yes", code=MISMATCH))
+        self.cli("restore", self.folder, ids[0], "--replace", "--yes")
 
     def test_the_restored_rule_of_a_keyspace_replaces_none_of_another(self):
         old, new = self.enterContext(Cluster()), self.enterContext(Cluster())

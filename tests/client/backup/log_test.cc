@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "client/backup/choice.h"
 #include "client/backup/log_scrubber.h"
 #include "tests/client/backup/log_fixture.h"
 
@@ -130,10 +131,50 @@ TEST_F(LogTest, ADeletedKeyspaceIsRestoredUpToItsLastChangeAndNamedAfterIt) {
   WriteSample();
   AppendWithoutSet(40);
   EXPECT_EQ(At(30), "a=secret b=1 c=2 ");
-  EXPECT_THAT(At(31), HasSubstr("keyspace shop were deleted; the log has them until"));
+  EXPECT_THAT(At(40), HasSubstr("keyspace shop were deleted; the log has them until"));
   set_.set_keyspace_id(kHistoryBit | 2);
   Append(50, {PutAt(45, "new", "1")});
   EXPECT_EQ(At(50), "new=1 ");
+  EXPECT_EQ(CheckComplete(Plan(50).value(), options_), absl::OkStatus());
+}
+
+TEST_F(LogTest, AKeyspaceThatMayHaveExistedAtTheTimeMakesARestorePartial) {
+  const auto check = [this](uint64_t timestamp) {
+    return CheckComplete(Plan(timestamp).value(), options_).ToString();
+  };
+  for (const std::string log : {"running", "interrupted", "old"}) {
+    SCOPED_TRACE(log);
+    Reset();
+    set_.set_keyspace("shop");
+    set_.set_keyspace_id(kHistoryBit | 1);
+    WriteSample();
+    set_.set_keyspace("other");
+    set_.set_keyspace_id(kHistoryBit | 2);
+    Segment without_shop = Next(40, {});
+    if (log == "interrupted") without_shop.body.mutable_unlisted()->set_last(45);
+    if (log == "old") without_shop.header.clear_gaps_since();
+    ASSERT_EQ(Write(without_shop), absl::OkStatus());
+    Append(50);
+    EXPECT_EQ(check(30), "OK");
+    EXPECT_THAT(check(39), HasSubstr("keyspace shop were deleted or disabled"));
+    EXPECT_EQ(check(44) == "OK", log == "running");
+    EXPECT_EQ(check(50) == "OK", log != "old");
+  }
+  options_.allows_partial = true;
+  EXPECT_EQ(check(50), "OK");
+}
+
+TEST_F(LogTest, ABackupThatLacksUsableKeysMakesARestorePartial) {
+  const auto check = [this](const std::string& left_out) {
+    Manifest manifest;
+    manifest.contents.add_left_out(left_out);
+    return CheckComplete(Original::Of(*archive_, manifest, options_), options_).ToString();
+  };
+  EXPECT_EQ(check("keyspace a, which is archived"), "OK");
+  EXPECT_THAT(check("keyspace a, which is not enabled"), HasSubstr("lacks keyspace a"));
+  options_.keyspace = "b";
+  EXPECT_EQ(check("keyspace a, which is not enabled"), "OK");
+  EXPECT_THAT(check(kDeletedRanges), HasSubstr("--partial"));
 }
 
 TEST_F(LogTest, AKeyspaceThatWasDisabledNeedsALaterBackup) {
@@ -152,6 +193,7 @@ TEST_F(LogTest, RawKeysWithoutHistoryAreThoseOfTheBackupAndReplaceNothing) {
   AppendWithoutSet(10);
   EXPECT_EQ(At(10), "a=1 ");
   EXPECT_THAT(Plan(10).value().manifest.contents.left_out(), ElementsAre(HasSubstr("no history")));
+  EXPECT_THAT(Plan(10).value().defects, ElementsAre(HasSubstr("no history")));
   options_.replaces = true;
   EXPECT_THAT(At(10), HasSubstr("they stay as they are"));
 }
