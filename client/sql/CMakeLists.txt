@@ -1,5 +1,5 @@
 # The extension must use the SQLite of its host program, so this part links none.
-flotilla_library(sql_vfs SOURCES catalog.cc database.cc database_file.cc draft.cc file_layout.cc format.cc page_cache.cc writer.cc
+flotilla_library(sql_vfs SOURCES catalog.cc database.cc database_file.cc draft.cc file_layout.cc format.cc page_cache.cc sole_writer.cc writer.cc
   DEPS flotilla::client flotilla::sqlite_vfs)
 flotilla_library(sql SOURCES connection.cc dump.cc literal.cc local_copy.cc restore.cc script_scanner.cc
   DEPS flotilla::sql_vfs flotilla::sqlite)

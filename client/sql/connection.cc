@@ -40,6 +40,8 @@ absl::StatusOr<std::unique_ptr<Connection>> Connection::Open(DatabaseFile::Optio
                                                              uint64_t max_temp_file_bytes) {
   std::unique_ptr<Connection> connection(new Connection());
   options.format = &sqlite3_mprintf;
+  options.schemas = {&sqlite3_db_name, &sqlite3_db_filename, &sqlite3_txn_state,
+                     &sqlite3_file_control};
   const auto open = [self = connection.get(), options](const char* name,
                                                        int) -> std::unique_ptr<VfsFile> {
     if (self->file_ != nullptr) return self->OpenAttached(name, options);

@@ -28,7 +28,7 @@ std::string RealText(double number);
 
 class Connection {
  public:
-  // A database in the cluster. `options.format` is set here.
+  // A database in the cluster. `options.format` and `options.schemas` are set here.
   static absl::StatusOr<std::unique_ptr<Connection>> Open(
       DatabaseFile::Options options, uint64_t max_temp_file_bytes = UINT64_MAX);
   // The file lives as long as the connection.

@@ -29,6 +29,12 @@ absl::Status Replaced() {
       "it was dropped or replaced by an import or a restore: open it again");
 }
 
+absl::Status SecondDatabase() {
+  return absl::FailedPreconditionError(
+      "a transaction can write to one database only, and BEGIN IMMEDIATE may count as a write to "
+      "all: use one transaction for each");
+}
+
 }  // namespace
 
 void DatabaseFile::Lend(Draft* draft, bool is_writable) {
@@ -43,7 +49,8 @@ int DatabaseFile::Fail(absl::Status status, int code) {
 
 int DatabaseFile::Lock(int level) {
   if (level == SQLITE_LOCK_SHARED) return draft_ == nullptr ? BeginReading() : SQLITE_OK;
-  if (is_writing_) return SQLITE_OK;
+  // SQLite takes this lock in all databases before it commits the first.
+  if (is_writing_) return CheckSoleWriter(/*has_commit_begun=*/false);
   const bool is_lent = options_.client == nullptr;
   if (is_lent ? !may_write_lent_ : options_.past != nullptr) return SQLITE_READONLY;
   const int code = is_lent ? SQLITE_OK : BeginWriting();
@@ -159,6 +166,8 @@ int DatabaseFile::Read(uint64_t offset, std::span<char> out) {
 
 int DatabaseFile::Write(uint64_t offset, std::string_view bytes) {
   if (!is_writing_) return SQLITE_IOERR_WRITE;
+  // Every commit writes the first page, but it may have taken its last lock long before.
+  if (offset == 0 && CheckSoleWriter(/*has_commit_begun=*/true) != SQLITE_OK) return kNotCommitted;
   absl::Status status = draft_->Write(offset, bytes);
   // SQLite's backup API copies the header of a file in WAL mode, which could not be opened here.
   if (status.ok() && offset == 0 && !bytes.substr(kFormatVersionsOffset).starts_with(kWithoutWal)) {
@@ -184,15 +193,24 @@ int DatabaseFile::GetSize(sqlite3_int64& size) {
 int DatabaseFile::Control(int operation, void* argument) {
   if (operation == SQLITE_FCNTL_COMMIT_PHASETWO) return Commit();
   if (operation == SQLITE_FCNTL_PRAGMA) return OnPragma(static_cast<char**>(argument));
-  if (operation == SQLITE_FCNTL_PDB && options_.check_connection) {
-    refusal_ = options_.check_connection(*static_cast<sqlite3**>(argument));
+  if (operation == kIdentifyFile) *static_cast<const void**>(argument) = this;
+  if (operation == SQLITE_FCNTL_PDB) {
+    db_ = static_cast<sqlite3**>(argument);
+    if (options_.check_connection) refusal_ = options_.check_connection(*db_);
   }
   // The argument names a super-journal. With one, SQLite ignores a failure of the second phase.
   if (operation == SQLITE_FCNTL_SYNC && argument != nullptr) {
-    return Fail(absl::FailedPreconditionError("a transaction can write to one database only"),
-                kNotCommitted);
+    return Fail(SecondDatabase(), kNotCommitted);
   }
   return SQLITE_NOTFOUND;
+}
+
+int DatabaseFile::CheckSoleWriter(bool has_commit_begun) {
+  if (db_ == nullptr || options_.schemas.db_name == nullptr ||
+      !HasChangedAnother(options_.schemas, *db_, this, has_commit_begun)) {
+    return SQLITE_OK;
+  }
+  return Fail(SecondDatabase(), kNotCommitted);
 }
 
 int DatabaseFile::Commit() {

@@ -12,6 +12,7 @@
 #include <optional>
 
 #include "client/sql/draft.h"
+#include "client/sql/sole_writer.h"
 #include "client/sql/writer.h"
 #include "common/sqlite/vfs.h"
 
@@ -27,6 +28,7 @@ class DatabaseFile final : public VfsFile {
   struct Options {
     // The host program's sqlite3_mprintf.
     char* (*format)(const char*, ...) = nullptr;
+    SchemaCalls schemas = {};
     // Null: the file works only on a draft that it is lent. It must outlive the file.
     client::TxnClient* client = nullptr;
     // It may keep `client` alive.
@@ -73,11 +75,14 @@ class DatabaseFile final : public VfsFile {
   // SQLite keeps what it has parsed as long as the schema cookie is the same. But after a restore,
   // another schema can get the same cookie. `is_successor`: no restore lies in between.
   absl::Status CheckSchema(bool is_successor);
+  int CheckSoleWriter(bool has_commit_begun);
   int Commit();
   int OnPragma(char** words);
   int Fail(absl::Status status, int code);
 
   const Options options_;
+  // Where SQLite keeps the connection that uses the file.
+  sqlite3** db_ = nullptr;
   // It is the lent draft or `own_draft_`, or null between transactions.
   Draft* draft_ = nullptr;
   std::optional<Draft> own_draft_;

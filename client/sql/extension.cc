@@ -15,6 +15,7 @@
 #include <utility>
 
 #include "client/sql/database_file.h"
+#include "common/base/abridged.h"
 #include "common/base/status_macros.h"
 #include "common/errors/errors.h"
 #include "flotilla/client/uri.h"
@@ -31,12 +32,16 @@ constexpr char kVfsName[] = "flotilla";
 constexpr size_t kMaxKnownDatabases = 64;
 constexpr std::chrono::seconds kProbeTimeout{2};
 
+// Earlier versions do not show a file the other databases of its connection.
+bool HasSchemaCalls(const sqlite3_api_routines& api) {
+  return api.libversion_number() >= 3'039'000;
+}
+
 // SQLite can only report a result code, and few programs read its log.
-absl::Status Report(const sqlite3_api_routines& api, int code, const absl::Status& status) {
-  const std::string message(status.message());
+int Report(const sqlite3_api_routines& api, int code, const std::string& message) {
   api.log(code, "flotilla: %s", message.c_str());
   fmt::print(stderr, "flotilla: {}\n", message);
-  return status;
+  return code;
 }
 
 // A PRAGMA without a schema applies to all databases of a connection, but SQLite shows it only to
@@ -48,6 +53,11 @@ class GuardedFile final : public VfsFile {
 
   int Read(uint64_t offset, std::span<char> out) override { return file_.Read(offset, out); }
   int Write(uint64_t offset, std::string_view bytes) override {
+    if (db_ != nullptr && !HasSchemaCalls(api_)) {
+      return Report(api_, SQLITE_READONLY,
+                    "a write to an attached database needs SQLite 3.39; "
+                    "open it as the main database");
+    }
     if (db_ != nullptr && LacksJournal()) return Refuse("journal_mode=OFF", SQLITE_IOERR_WRITE);
     return file_.Write(offset, bytes);
   }
@@ -74,8 +84,7 @@ class GuardedFile final : public VfsFile {
     const std::string message =
         fmt::format("database {0} does not support {1}; for the main database, use PRAGMA main.{1}",
                     name_, mode);
-    Report(api_, code, absl::FailedPreconditionError(message)).IgnoreError();
-    return code;
+    return Report(api_, code, message);
   }
 
   // This statement reads no file, so it can run within another one.
@@ -91,8 +100,6 @@ class GuardedFile final : public VfsFile {
 
   // In all other modes, SQLite opens the journal before it writes a page.
   bool LacksJournal() const {
-    constexpr int kFirstVersionWithDbName = 3'039'000;
-    if (api_.libversion_number() < kFirstVersionWithDbName) return false;
     for (int i = 0; const char* const schema = api_.db_name(*db_, i); ++i) {
       if (api_.db_filename(*db_, schema) != name_) continue;
       sqlite3_file* journal = nullptr;
@@ -133,17 +140,17 @@ class Extension {
     if (!options.ok()) {
       const std::string message(options.status().message());
       Report(api_, SQLITE_CANTOPEN,
-             absl::InvalidArgumentError(NamesVfs(name) ? message : message + "; " + spellings))
-          .IgnoreError();
+             Abridged(NamesVfs(name) ? message : message + "; " + spellings));
       return nullptr;
     }
     if (!NamesVfs(name)) {
       // A connection has no main database yet while it opens that.
       options->check_connection = [this, spellings](sqlite3* db) {
         if (api_.db_filename(db, "main") == nullptr) return absl::OkStatus();
-        return Report(api_, SQLITE_CANTOPEN,
-                      absl::InvalidArgumentError(
-                          "in ATTACH and VACUUM INTO, a name alone is ambiguous: " + spellings));
+        const std::string message =
+            "in ATTACH and VACUUM INTO, a name alone is ambiguous: " + spellings;
+        Report(api_, SQLITE_CANTOPEN, message);
+        return absl::InvalidArgumentError(message);
       };
     }
     return std::make_unique<GuardedFile>(&api_, name, *std::move(options));
@@ -199,6 +206,9 @@ class Extension {
     }
     DatabaseFile::Options options{.format = api_.mprintf,
                                   .may_create = (flags & SQLITE_OPEN_CREATE) != 0};
+    if (HasSchemaCalls(api_)) {
+      options.schemas = {api_.db_name, api_.db_filename, api_.txn_state, api_.file_control};
+    }
     RETURN_IF_ERROR(Connect(settings, name, options));
     absl::Status status = Probe(options);
     // A client is bound to the id of its keyspace, and a restore gives the name a new one.

@@ -253,6 +253,35 @@ class SqlTest(SqlCase):
         run(f"{attach} VACUUM o INTO 'file:vacuumed?vfs=flotilla'")
         self.assertEqual(self.rows("vacuumed", "SELECT x FROM t"), [[5]])
 
+    def test_a_transaction_changes_one_database_or_none(self):
+        first, second = self.create("CREATE TABLE t AS SELECT 0 x"), "second"
+        self.run_program("flotilla", "db", "import", second, self.local("second.db", "CREATE TABLE t AS SELECT 0 x"))
+        wal = self.local("wal.db", "PRAGMA journal_mode=WAL; CREATE TABLE t AS SELECT 0 x")
+        attach = f"ATTACH 'file:{first}?vfs=flotilla' AS a; ATTACH 'file:{second}?vfs=flotilla' AS b;"
+
+        def run(path, sql, code=0):
+            program = LOADER + f"sqlite3.connect({str(path)!r}, uri=True).executescript({attach + sql!r})"
+            return self.run_program(PYTHON, "-c", program, code=code)
+
+        def both(begin, one, other):
+            return f"BEGIN {begin}; UPDATE {one}.t SET x = 1; UPDATE {other}.t SET x = 1; COMMIT;"
+        for begin in "", "IMMEDIATE", "EXCLUSIVE":
+            run(":memory:", both(begin, "b", "a"), code=1)
+            run(":memory:", "CREATE TABLE t AS SELECT 0 x;" + both(begin, "a", "main"), code=1)
+            run(":memory:", f"ATTACH '{wal}' AS w;" + both(begin, "w", "a"), code=1)
+        run(wal, both("", "a", "main"), code=1)
+        self.assertIn("one database only", self.sql(first, f"ATTACH '{wal}' AS w;" + both("", "w", "main"), code=1))
+        self.assertEqual([self.rows(name, "SELECT x FROM t") for name in (first, second)], [[[0]], [[0]]])
+        self.assertEqual(self.run_program("sqlite3", wal, "SELECT x FROM t"), "0\n")
+        run(":memory:", "BEGIN IMMEDIATE; UPDATE b.t SET x = (SELECT x + 2 FROM a.t); COMMIT")
+        run(wal, "BEGIN IMMEDIATE; UPDATE main.t SET x = (SELECT x FROM b.t); COMMIT; UPDATE a.t SET x = (SELECT x FROM main.t)")
+        self.assertEqual(self.rows(first, "SELECT x FROM t"), [[2]])
+
+    def test_an_empty_parameter_does_not_select_the_default(self):
+        for name in "keyspace", "pd":
+            program = LOADER + f"sqlite3.connect('file:default?vfs=flotilla&{name}=', uri=True)"
+            self.assertIn(f"{name} is empty", self.run_program(PYTHON, "-c", program, code=1))
+
     def test_locked_databases_delay_no_other(self):
         free, answers = self.create("CREATE TABLE t(x)"), []
         for number in range(5):
