@@ -111,6 +111,9 @@ class ColumnReader final : public RecordReader {
       ASSIGN_OR_RETURN(const bool has_line, lines().Next(line));
       if (!has_line) return Fields();
     } while (IsEmptyTsvRow(line));
+    std::string_view pair = line;
+    ttl_digits_ = header_.empty() ? TakeTtlField(pair) : "";
+    line.resize(pair.size());
     Fields fields = SplitAtTabs(line);
     if (fields.size() == 1) {
       return Error(
@@ -153,7 +156,7 @@ class ColumnReader final : public RecordReader {
   // A dump has no header, and escapes a first row that names the key and the value. So that row
   // is in doubt only where the rest looks like a dump, and other words only where it does not.
   bool IsAmbiguous(const Fields& fields) const {
-    if (sample_.lines.size() == 1) return false;
+    if (sample_.lines.size() == 1 || !ttl_digits_.empty()) return false;
     if (NamesKeyAndValue(fields)) return may_be_dump_;
     if (may_be_dump_ || options_.form == ByteForm::kHex) return false;
     const auto is_of_data = [](char c) { return absl::ascii_isdigit(c) || absl::ascii_iscntrl(c); };
@@ -233,8 +236,9 @@ class ColumnReader final : public RecordReader {
     client::TimedPair pair;
     ASSIGN_OR_RETURN(pair.key, FromField(fields[key_], form));
     ASSIGN_OR_RETURN(pair.value, FromField(fields[value_], form));
-    if (ttl_ >= fields.size() || IsBlankLine(fields[ttl_])) return pair;
-    if (absl::SimpleAtoi(fields[ttl_], &pair.ttl_seconds) &&
+    const std::string& ttl = ttl_ < fields.size() ? fields[ttl_] : ttl_digits_;
+    if (IsBlankLine(ttl)) return pair;
+    if (absl::SimpleAtoi(ttl, &pair.ttl_seconds) &&
         pair.ttl_seconds <= static_cast<uint64_t>(kMaxRecordTtlSeconds)) {
       return pair;
     }
@@ -252,6 +256,7 @@ class ColumnReader final : public RecordReader {
   size_t key_ = 0;
   size_t value_ = 1;
   size_t ttl_ = kNoColumn;
+  std::string ttl_digits_;   // Of the last line's field ttl_seconds=DIGITS.
   bool has_values_ = false;  // Whether a record with a value was read.
 };
 

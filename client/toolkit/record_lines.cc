@@ -16,7 +16,8 @@ constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
 
 bool AreAscendingPairs(const std::vector<std::string>& lines, ByteForm form) {
   std::string previous;
-  for (const std::string_view line : lines) {
+  for (std::string_view line : lines) {
+    TakeTtlField(line);
     const size_t tab = line.find('\t');
     if (tab == line.npos) return false;
     // Only --literal leaves the tabs of a value unescaped.
@@ -31,6 +32,16 @@ bool AreAscendingPairs(const std::vector<std::string>& lines, ByteForm form) {
 }  // namespace
 
 std::string_view TrimBlanks(std::string_view text) { return Trimmed(text, " \t"); }
+
+std::string_view TakeTtlField(std::string_view& line) {
+  constexpr std::string_view kStart = "\tttl_seconds=";
+  const size_t digits = line.find_last_not_of("0123456789") + 1;
+  if (digits == line.size() || !line.substr(0, digits).ends_with(kStart) ||
+      line.find('\t') == digits - kStart.size()) {
+    return {};
+  }
+  return std::exchange(line, line.substr(0, digits - kStart.size())).substr(digits);
+}
 
 RecordLines::RecordLines(const RecordOptions& options, std::istream& in)
     : takes_any_bytes_(options.encoding == kAnyBytes),

@@ -25,6 +25,10 @@ inline bool IsBlankLine(std::string_view line) {
 // Without spaces and tabs at both ends.
 std::string_view TrimBlanks(std::string_view text);
 
+// If the line of tsv has a key, a value and a last field ttl_seconds=DIGITS, removes that field and
+// returns the digits. Otherwise they are empty.
+std::string_view TakeTtlField(std::string_view& line);
+
 struct LineSample {
   // Up to 1,000 lines or a mebibyte.
   std::vector<std::string> lines;

@@ -247,6 +247,7 @@ std::string FormatRecord(RecordFormat format, const client::TimedPair& pair, Byt
     if (form == ByteForm::kEscaped && HasSpreadsheetQuotes(line)) {
       line = absl::StrReplaceAll(line, {{"\"", "\\x22"}});
     }
+    if (pair.ttl_seconds > 0) line += fmt::format("\t{}={}", kTtlField, pair.ttl_seconds);
     line += '\n';
     return line;
   }

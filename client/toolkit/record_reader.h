@@ -1,6 +1,7 @@
 // Reads key-value records from a stream of text, one at a time, in bounded memory.
 //
 //   tsv     key TAB value, a line each, in the escaped form (byte_text.h) or, with --hex, in hex.
+//           A key that expires has a last field such as ttl_seconds=600.
 //   jsonl   {"key": ..., "value": ..., "ttl_seconds": ...}, a line each; key_hex and value_hex for
 //           bytes that are not UTF-8. A value that is no string is stored as it is spelt.
 //   csv     key and value as a spreadsheet saves them: between commas, semicolons or tabs, and in
@@ -112,7 +113,6 @@ absl::StatusOr<uint64_t> TtlOfRecord(const Json& object);
 Json RecordToJson(const client::TimedPair& pair, ByteForm form);
 
 // The line, with its end, that a reader of `format` takes for `pair`. REQUIRES: kTsv or kJsonl.
-// Only kJsonl has a place for the TTL.
 std::string FormatRecord(RecordFormat format, const client::TimedPair& pair, ByteForm form);
 // The same for the first of several records, which must not be taken for a header.
 std::string FormatFirstRecord(RecordFormat format, const client::TimedPair& pair, ByteForm form);

@@ -13,6 +13,7 @@
 #include "client/cli/data/output_file.h"
 #include "client/cli/option_values.h"
 #include "client/toolkit/range_reader.h"
+#include "client/toolkit/record_lines.h"
 #include "client/toolkit/record_reader.h"
 #include "client/toolkit/table.h"
 #include "common/base/status_macros.h"
@@ -26,14 +27,12 @@ class DumpCommand final : public ResultCommand {
     app.add_option("--concurrency", scans_, "Number of regions read concurrently")
         ->check(CLI::Range(1, 1024))
         ->capture_default_str();
-    format_option_ = app.add_option("--format", format_,
-                                    "Format: tsv or jsonl; only jsonl keeps the time to live")
-                         ->check(CLI::IsMember({"tsv", "jsonl"}))
-                         ->capture_default_str();
-    auto* output =
-        app.add_option("--output", output_,
-                       "Output file, replaced once the dump is complete; default: standard output");
-    output->type_name(kFileType);
+    app.add_option("--format", format_name_,
+                   "Format: tsv or jsonl; default: as the extension of --output says, else tsv")
+        ->check(CLI::IsMember({"tsv", "jsonl"}));
+    app.add_option("--output", output_,
+                   "Output file, replaced once the dump is complete; default: standard output")
+        ->type_name(kFileType);
     DeclareAtOption(app, at_);
     hint_.Declare(app);
     AddExamples(app, {"kv dump --transactional --format jsonl --output backup.jsonl"});
@@ -44,11 +43,18 @@ class DumpCommand final : public ResultCommand {
     if (at_ != 0 && !context.transactional) return Misuse(kAtNeedsTxn);
     if (output_ == "-" || output_ == "/dev/stdout") output_.clear();
     if (console.json && output_.empty()) {
-      if (!format_option_->empty() && format() != toolkit::RecordFormat::kJsonl) {
+      if (format_name_ == "tsv") {
         return Misuse(
             "--json prints the records as jsonl; for --format tsv, name an --output file");
       }
-      format_ = "jsonl";
+      format_name_ = "jsonl";
+    }
+    format_ = !format_name_.empty()
+                  ? *toolkit::RecordFormatOf(format_name_)
+                  : toolkit::RecordFormatOfFile(output_).value_or(toolkit::RecordFormat::kTsv);
+    if (format_ == toolkit::RecordFormat::kCsv) {
+      return Misuse(
+          "a dump cannot be csv: pass --format tsv or jsonl, or use `flotilla query --csv`");
     }
     ASSIGN_OR_RETURN(const client::Range range, range_.Read(console.form));
     ASSIGN_OR_RETURN(const KeyView view, KeyView::Open(context, {.at = at_}));
@@ -56,25 +62,14 @@ class DumpCommand final : public ResultCommand {
     Json json{{"records", records_}, {"file", output_}};
     view.ReportTimestamp(console, json);
     hint_.Report(context, {.heading = "not dumped", .range = range}, json);
-    if (format_option_->empty() &&
-        toolkit::RecordFormatOfFile(output_).value_or(format()) != format()) {
-      console.err << "flotilla: the dump is tsv despite its name; --format selects the format\n";
-    }
     Result result;
     if (!output_.empty()) {
       result.json = std::move(json);
       result.text =
           fmt::format("dumped {} records to {}\n", toolkit::WithCommas(records_), output_);
     }
-    if (expiring_ > 0 && format() != toolkit::RecordFormat::kJsonl) {
-      result.complaint = toolkit::Counted(expiring_, "key") +
-                         " with a time to live, which is lost in tsv; --format jsonl keeps it";
-      if (!output_.empty()) result.json["lost_ttls"] = expiring_;
-    }
     return result;
   }
-
-  toolkit::RecordFormat format() const { return *toolkit::RecordFormatOf(format_); }
 
   absl::Status Dump(CommandContext& context, const KeyView& view, const client::Range& range) {
     const Console& console = context.console;
@@ -109,9 +104,12 @@ class DumpCommand final : public ResultCommand {
 
   // Without escapes, a field of tsv ends at a tab or with the line.
   bool CanWrite(const Console& console, const client::TimedPair& pair) const {
-    if (console.form != toolkit::ByteForm::kLiteral || format() != toolkit::RecordFormat::kTsv)
+    if (console.form != toolkit::ByteForm::kLiteral || format_ != toolkit::RecordFormat::kTsv)
       return true;
-    return pair.key.find_first_of("\t\r\n") == pair.key.npos &&
+    const std::string text = '\t' + pair.value;
+    std::string_view line = text;
+    return toolkit::TakeTtlField(line).empty() &&
+           pair.key.find_first_of("\t\r\n") == pair.key.npos &&
            pair.value.find_first_of("\r\n") == pair.value.npos;
   }
 
@@ -125,9 +123,8 @@ class DumpCommand final : public ResultCommand {
             toolkit::ToField(pair.key, toolkit::ByteForm::kEscaped)));
       }
       const bool is_first = records_ == 0 && text.empty() && pairs.size() > 1;
-      text += (is_first ? toolkit::FormatFirstRecord : toolkit::FormatRecord)(format(), pair,
+      text += (is_first ? toolkit::FormatFirstRecord : toolkit::FormatRecord)(format_, pair,
                                                                               console.form);
-      if (pair.ttl_seconds > 0) ++expiring_;
     }
     records_ += pairs.size();
     if (file != nullptr) return file->Write(text);
@@ -137,13 +134,12 @@ class DumpCommand final : public ResultCommand {
 
   RangeArguments range_;
   size_t scans_ = 8;
-  std::string format_ = "tsv";
-  const CLI::Option* format_option_ = nullptr;
+  std::string format_name_;
+  toolkit::RecordFormat format_ = toolkit::RecordFormat::kTsv;
   std::string output_;
   client::Timestamp at_ = 0;
   LeftOutHint hint_;
   uint64_t records_ = 0;
-  uint64_t expiring_ = 0;
 };
 
 class ChecksumCommand final : public ResultCommand {

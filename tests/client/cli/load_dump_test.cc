@@ -227,7 +227,7 @@ TEST_F(LoadDumpTest, OptionsOfOtherFormatsAreRefused) {
   }
 }
 
-TEST_F(LoadDumpTest, TheTimeToLiveGoesThroughJsonLines) {
+TEST_F(LoadDumpTest, TheTimeToLiveGoesThroughEveryDump) {
   cli_.Run({"kv", "put", "eternal", "1"});
   cli_.Run({"kv", "put", "session", "2", "--ttl", "600"});
   const CliResult dump = cli_.Run({"kv", "dump", "--format", "jsonl"});
@@ -236,13 +236,21 @@ TEST_F(LoadDumpTest, TheTimeToLiveGoesThroughJsonLines) {
             "{\"key\":\"session\",\"value\":\"2\",\"ttl_seconds\":600}\n");
   EXPECT_EQ(dump.err, "");
   const CliResult tsv = cli_.Run({"kv", "dump"});
-  EXPECT_EQ(tsv.out, "eternal\t1\nsession\t2\n");
-  EXPECT_THAT(tsv.err, HasSubstr("1 key with a time to live, which is lost in tsv"));
-  EXPECT_EQ(cli_.Run({"kv", "delete", "--all"}).out, "deleted 2 keys\n");
-  EXPECT_EQ(cli_.Run({"kv", "load", "-", "--format", "jsonl", "--verify"}, dump.out).code,
-            ExitCode::kOk);
-  EXPECT_EQ(cli_.Run({"kv", "ttl", "session"}).out, "600 s\n");
-  EXPECT_EQ(cli_.Run({"kv", "ttl", "eternal"}).out, "no end\n");
+  EXPECT_EQ(tsv.out, "eternal\t1\nsession\t2\tttl_seconds=600\n");
+  for (const char* option : {"--unary", "--json", "--hex", "--literal"}) {
+    const std::string text = cli_.Run({"kv", "dump", option}).out;
+    EXPECT_EQ(cli_.Run({"kv", "delete", "--all"}).out, "deleted 2 keys\n");
+    EXPECT_EQ(cli_.Run({"kv", "load", "-", "--verify", option}, text).err, "") << option;
+    EXPECT_EQ(cli_.Run({"kv", "dump"}).out, tsv.out) << option;
+  }
+  EXPECT_THAT(cli_.Run({"kv", "dump", "--output", "/dev/null/d.csv"}).err,
+              HasSubstr("cannot be csv"));
+}
+
+TEST_F(LoadDumpTest, AValueIsNotTakenForATimeToLive) {
+  EXPECT_EQ(Load("d", "a\tttl_seconds=5\n"), "a=ttl_seconds=5");
+  cli_.Run({"kv", "put", "b", "1\\tttl_seconds=5"});
+  EXPECT_NE(cli_.Run({"kv", "dump", "--literal"}).code, ExitCode::kOk);
 }
 
 TEST_F(LoadDumpTest, ADumpTakesNoRequestAKey) {
