@@ -7,6 +7,8 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/escaping.h"
+#include "client/query/text_comparisons.h"
 #include "common/base/status_macros.h"
 #include "common/sqlite/text_functions.h"
 #include "flotilla/client/internal/wait.h"
@@ -40,10 +42,6 @@ absl::StatusOr<std::unique_ptr<Execution>> Execution::Open(const client::Query& 
                                                            Options options) {
   std::unique_ptr<Execution> self(new Execution());
   ASSIGN_OR_RETURN(self->plan_, MakePlan(query));
-  self->comparisons_ = FindTextComparisons(self->plan_.map + "\n;" + self->plan_.having);
-  for (const TextComparison& comparison : self->comparisons_) {
-    if (comparison.path.empty()) self->Warn(comparison.operand);
-  }
   self->range_ = {query.range.start, query.range.end};
   self->stream_options_ = {
       .concurrency = self->plan_.enough_rows.has_value() ? 1 : query.concurrency,
@@ -53,6 +51,13 @@ absl::StatusOr<std::unique_ptr<Execution>> Execution::Open(const client::Query& 
       .piece_keys = options.piece_keys};
   self->options_ = std::move(options);
   RETURN_IF_ERROR(self->Prepare());
+  if (query.map.empty()) return self;
+  // SQLite has accepted both statements, which bounds their size and depth.
+  Plan& plan = self->plan_;
+  const std::set<std::string> names = OrderedNames(plan.map + "\n;" + plan.reduce);
+  for (const std::string& name : plan.columns) {
+    if (names.contains(NormalName(name))) plan.ordered[name] = name;
+  }
   return self;
 }
 
@@ -125,27 +130,30 @@ absl::Status Execution::Insert(const v1::MapResponse& piece) {
   return absl::OkStatus();
 }
 
-void Execution::Warn(std::string_view expression) {
-  std::string warning = TextWarning(expression);
-  if (std::ranges::count(summary_.warnings, warning) > 0) return;
-  summary_.warnings.push_back(std::move(warning));
-}
-
-void Execution::LookForNumbersAsText(const v1::MapResponse& piece) {
-  for (const TextComparison& comparison : comparisons_) {
-    if (std::ranges::count(piece.quoted_number_paths(), comparison.path) > 0)
-      Warn(comparison.operand);
+absl::Status Execution::LookForNumbersAsText(const v1::MapResponse& piece) {
+  for (const std::string& path : piece.quoted_number_paths()) {
+    const auto member = plan_.numeric_members.find(path);
+    if (member != plan_.numeric_members.end())
+      return InField("having", ComparedAsText(member->second));
   }
   const size_t columns = plan_.columns.size();
   for (size_t column = 0; column < columns; ++column) {
-    if (!plan_.ordered.contains(plan_.columns[column])) continue;
+    const auto summed = plan_.not_numbers.find(plan_.columns[column]);
+    const bool is_summed = summed != plan_.not_numbers.end();
+    if (!is_summed && !plan_.ordered.contains(plan_.columns[column])) continue;
     for (size_t i = column; i < static_cast<size_t>(piece.values_size()); i += columns) {
       const v1::Value& value = piece.values(static_cast<int>(i));
+      if (is_summed && value.kind_case() != v1::Value::KIND_NOT_SET) {
+        return absl::InvalidArgumentError(fmt::format(
+            "{0} is not always a number, such as '{1}': write number({0}) to leave those out",
+            summed->second,
+            absl::CHexEscape((value.has_text() ? value.text() : value.blob()).substr(0, 40))));
+      }
       if (value.kind_case() != v1::Value::kText || value.text().empty()) continue;
-      bool& has_only_numbers = has_only_numbers_.try_emplace(column, true).first->second;
-      has_only_numbers = has_only_numbers && sql::LooksLikeNumber(value.text());
+      lead_of_numbers_[column] += sql::LooksLikeNumber(value.text()) ? 1 : -1;
     }
   }
+  return absl::OkStatus();
 }
 
 absl::StatusOr<bool> Execution::Add(const absl::StatusOr<MapStream::Item>& piece) {
@@ -153,7 +161,7 @@ absl::StatusOr<bool> Execution::Add(const absl::StatusOr<MapStream::Item>& piece
   if (piece->has_value()) {
     const v1::MapResponse& response = (*piece)->response;
     RETURN_IF_ERROR(Insert(response));
-    LookForNumbersAsText(response);
+    RETURN_IF_ERROR(LookForNumbersAsText(response));
     summary_.keys += response.keys();
     summary_.bytes += response.bytes();
     summary_.received_bytes += response.ByteSizeLong();
@@ -166,8 +174,8 @@ absl::StatusOr<bool> Execution::Add(const absl::StatusOr<MapStream::Item>& piece
     if (mapped_rows_ < plan_.enough_rows.value_or(UINT64_MAX)) return true;
   }
   if (stream_ != nullptr) stream_->Cancel();
-  for (const auto& [column, has_only_numbers] : has_only_numbers_) {
-    if (has_only_numbers) Warn(plan_.ordered.at(plan_.columns[column]));
+  for (const auto& [column, lead] : lead_of_numbers_) {
+    if (lead > 0) return ComparedAsText(plan_.ordered.at(plan_.columns[column]));
   }
   if (options_.check) connection_->CheckWith([this] { return options_.check(summary_); });
   return false;

@@ -12,7 +12,6 @@
 
 #include "absl/status/statusor.h"
 #include "client/query/plan.h"
-#include "client/query/text_comparisons.h"
 #include "client/sdk/range/range_stream.h"
 #include "common/sqlite/select_connection.h"
 #include "flotilla/client/query.h"
@@ -45,7 +44,7 @@ class Execution {
   // The map phase. It blocks.
   absl::Status Map(const client::RangeSource& source);
   // The same for callers that must not block: they pass what the stream returns to Add, until that
-  // returns false.
+  // returns false. Both fail if the order of text would be applied to numbers.
   MapStream& BeginMap(const client::RangeSource& source);
   absl::StatusOr<bool> Add(const absl::StatusOr<MapStream::Item>& piece);
 
@@ -61,8 +60,7 @@ class Execution {
 
   absl::Status Prepare();
   absl::Status Insert(const v1::MapResponse& piece);
-  void Warn(std::string_view expression);
-  void LookForNumbersAsText(const v1::MapResponse& piece);
+  absl::Status LookForNumbersAsText(const v1::MapResponse& piece);
 
   Options options_;
   Plan plan_;
@@ -73,9 +71,8 @@ class Execution {
   sql::Statement insert_;
   sql::Statement reduce_;
   uint64_t mapped_rows_ = 0;
-  std::vector<TextComparison> comparisons_;
-  // By the number of an ordered column: all its texts so far look like numbers.
-  std::map<size_t, bool> has_only_numbers_;
+  // By the number of an ordered column: how many more of its texts look like numbers than not.
+  std::map<size_t, int64_t> lead_of_numbers_;
   client::QuerySummary summary_;
 };
 

@@ -13,6 +13,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "client/query/sql_list.h"
+#include "client/query/text_comparisons.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 #include "common/errors/errors.h"
@@ -52,7 +53,10 @@ class Planner {
     }
     ASSIGN_OR_RETURN(Plan plan, has_groups ? MakeForGroups() : MakeForRows());
     plan.ordered = std::move(ordered_);
-    plan.having = std::move(having_);
+    for (const TextComparison& comparison : FindTextComparisons(having_)) {
+      if (comparison.path.empty()) return InField("having", ComparedAsText(comparison.operand));
+      plan.numeric_members[comparison.path] = comparison.operand;
+    }
     return plan;
   }
 
@@ -78,8 +82,9 @@ class Planner {
       return Wrong(field, "write a column without quotes, and such a text in single quotes");
     }
     item.expression = WithSingleQuotes(item.expression, /*everywhere=*/true);
-    const absl::Status status =
-        checker_->PrepareSelect(fmt::format("{}{})", kBefore, item.expression)).status();
+    const std::string statement = fmt::format("{}{})", kBefore, item.expression);
+    absl::Status status = checker_->PrepareSelect(statement).status();
+    if (status.ok()) status = CheckComparisons(statement);
     if (status.ok() && !item.has_column && field.ends_with("_by")) {
       return Wrong(field, fmt::format("{} is the same for all keys", item.expression));
     }
@@ -269,6 +274,7 @@ class Planner {
         if (function != "sum") ordered_[partial] = item.expression;
         total = call(function, partial);
       }
+      if (function == "sum" || function == "avg") summed_.emplace_back(input, item.expression);
       columns_.push_back({item.has_alias ? item.name : call(function, item.name),
                           total,
                           {upper, call(upper, item.normal)},
@@ -312,6 +318,13 @@ class Planner {
     RETURN_IF_ERROR(AddAggregates("avg", query_.avg, inputs, mapped));
     RETURN_IF_ERROR(AddAggregates("min", query_.min, inputs, mapped));
     RETURN_IF_ERROR(AddAggregates("max", query_.max, inputs, mapped));
+    // SQLite would add 12 for the text '12,5', and 0 for 'n/a'. Only text and blobs are >= ''.
+    std::map<std::string, std::string> not_numbers;
+    for (const auto& [input, expression] : summed_) {
+      const std::string least =
+          fmt::format("min(iif({0} >= '' AND number({0}) IS NULL, {0}, NULL))", input);
+      not_numbers[Add(mapped, 'c', least)] = expression;
+    }
     Texts order;
     for (const Item& item : SplitList(query_.order_by, Suffix::kDirection)) {
       ASSIGN_OR_RETURN(const size_t position, PositionOf(item));
@@ -332,6 +345,7 @@ class Planner {
                       order_by = Clause(" ORDER BY ", order);
     Plan plan{Clause("SELECT ", mapped) + from + Clause(" GROUP BY ", map_groups),
               Reduce(group_by + order_by)};
+    plan.not_numbers = std::move(not_numbers);
     if (!query_.having.empty()) {
       ASSIGN_OR_RETURN(plan.reduce, ReduceWithHaving(group_by, order_by));
     }
@@ -344,6 +358,9 @@ class Planner {
   std::string limit_;
   std::vector<Column> columns_;
   std::map<std::string, std::string> ordered_;
+  // The inputs of sums and averages, each with the user's expression.
+  std::vector<std::pair<std::string, std::string>> summed_;
+  // The condition on groups, with the user's expressions in place of the columns that pass one on.
   std::string having_;
 };
 
@@ -390,6 +407,9 @@ absl::StatusOr<Plan> MakePlan(const client::Query& query) {
   for (int column = 0; column < sqlite3_column_count(map->get()); ++column) {
     plan.columns.emplace_back(sqlite3_column_name(map->get(), column));
   }
+  if (absl::Status status = CheckComparisons(plan.map); !status.ok()) return InField("map", status);
+  std::erase_if(plan.ordered, [](const auto& column) { return AsksForText(column.second); });
+  plan.map = WithNumericComparisons(plan.map);
   return plan;
 }
 

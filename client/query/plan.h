@@ -24,8 +24,11 @@ struct Plan {
   std::optional<uint64_t> enough_rows = {};
   // The columns whose order decides the result, each with the user's expression.
   std::map<std::string, std::string> ordered = {};
-  // The condition on groups, with the user's expressions in place of the columns that pass one on.
-  std::string having = {};
+  // The paths of the JSON members that the condition on groups compares with a number, each with
+  // the user's expression.
+  std::map<std::string, std::string> numeric_members = {};
+  // The columns that are NULL unless a summed value is no number, each with the user's expression.
+  std::map<std::string, std::string> not_numbers = {};
 };
 
 // InvalidArgument begins with the name of the wrong field and a colon. It may have an offset in

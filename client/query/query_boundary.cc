@@ -40,18 +40,13 @@ auto WithReport(const QuerySummary& summary, Use use) {
   std::vector<Bytes> columns;
   columns.reserve(summary.columns.size());
   for (const std::string& name : summary.columns) columns.push_back(View(name));
-  std::vector<Bytes> warnings;
-  warnings.reserve(summary.warnings.size());
-  for (const std::string& text : summary.warnings) warnings.push_back(View(text));
   const QueryReport report{columns.data(),
                            columns.size(),
                            summary.keys,
                            summary.bytes,
                            summary.received_bytes,
                            summary.not_json,
-                           View(summary.not_json_key),
-                           warnings.data(),
-                           warnings.size()};
+                           View(summary.not_json_key)};
   const env::ApplicationCode application;
   return use(&report);
 }

@@ -26,7 +26,6 @@ Json SummaryToJson(const client::QuerySummary& summary, ByteForm form) {
     json["not_json"] = {{"count", summary.not_json}};
     AddBytes(json["not_json"], "key", summary.not_json_key, form);
   }
-  if (!summary.warnings.empty()) json["warnings"] = summary.warnings;
   return json;
 }
 

@@ -145,8 +145,6 @@ class QueryCommand final : public Command {
                                      (summary.not_json == 1 ? " that is" : " that are"),
                                  console.Text(summary.not_json_key));
     }
-    for (const std::string& warning : summary.warnings)
-      console.err << "flotilla: " << warning << '\n';
     return console.CheckOutput();
   }
 

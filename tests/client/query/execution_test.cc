@@ -53,17 +53,19 @@ class ExecutionTest : public ::testing::Test {
     const absl::StatusOr<std::unique_ptr<Execution>> opened = Execution::Open(query, {});
     if (!opened.ok()) return std::string(opened.status().message());
     Execution& execution = **opened;
-    bool needs_more = true;
-    for (size_t first = 0; needs_more && first <= pairs_.size(); first += piece_keys) {
+    absl::StatusOr<bool> needs_more = true;
+    for (size_t first = 0; needs_more.value_or(false) && first <= pairs_.size();
+         first += piece_keys) {
       store::Piece piece;
       for (size_t i = first; i < std::min(first + piece_keys, pairs_.size()); ++i) {
         piece.Add({pairs_[i].key, pairs_[i].value});
       }
       v1::MapResponse response;
       CHECK_OK(mapper_.Run(execution.plan().map, piece, response));
-      needs_more = execution.Add(MapStream::Item({{}, std::move(response)})).value();
+      needs_more = execution.Add(MapStream::Item({{}, std::move(response)}));
     }
-    CHECK(!needs_more || execution.Add(MapStream::Item()).ok());
+    if (needs_more.value_or(false)) needs_more = execution.Add(MapStream::Item());
+    if (!needs_more.ok()) return std::string(needs_more.status().message());
     summary_ = execution.summary();
     std::string text;
     while (execution.Next().value()) {
@@ -190,41 +192,58 @@ TEST_F(ExecutionTest, PartsOfKeysAndValues) {
   }
 }
 
-TEST_F(ExecutionTest, NumbersThatAreComparedAsTextCauseAWarning) {
-  const auto warnings = [this](std::string Query::*field, const char* text) {
-    Run(Make().With(field, text), 2);
-    return summary_.warnings;
-  };
+TEST_F(ExecutionTest, NumbersAreNotComparedOrSortedAsText) {
+  const auto is_refused = HasSubstr("write number(value)");
   pairs_ = {{"a", "9"}, {"b", "10"}, {"c", "100"}, {"d", "25"}};
+  for (const char* where : {"value > 20", "20<=value", "(value) NOT BETWEEN -1 AND 5",
+                            "size > 0 AND value<.5", "size < value", "value > length(key)"}) {
+    EXPECT_THAT(Run(Make().With(&Query::where, where), 2), is_refused) << where;
+  }
   for (const char* where :
-       {"value > 20", "20<=value", "(value) NOT BETWEEN -1 AND 5", "size > 0 AND value<.5"}) {
-    EXPECT_THAT(warnings(&Query::where, where), ElementsAre(HasSubstr("write number(value)")))
+       {"value IN (100, 25)", "value + 0 > 20", "20 < value + 0", "1 * value > 20",
+        "CAST(value AS INT) > 20", "number(value) > 20", "csv(value, 1) > 20",
+        "20 < trim(kv.value)", "ifnull(value, 0) BETWEEN 20 AND 100",
+        "part(value, '/', 1) NOT IN (9, 10)", "value > '10' AND value < 2 || '6'"}) {
+    EXPECT_EQ(Run(Make().With(&Query::where, where).With(&Query::select, "key"), 2), "3:c \n3:d \n")
         << where;
   }
-  EXPECT_THAT(warnings(&Query::where, "csv(value, 1) = 9"),
-              ElementsAre(HasSubstr("number(csv(value, 1))")));
-  for (const char* where : {"value = 9", "value > '2'", "value + 0 > 20", "1 * value > 20",
-                            "length(value) > 2", "CAST(value AS INT) > 9"}) {
-    EXPECT_THAT(warnings(&Query::where, where), ElementsAre()) << where;
-  }
   for (auto field : {&Query::min, &Query::max, &Query::order_by}) {
-    EXPECT_THAT(warnings(field, "value"), ElementsAre(HasSubstr("write number(value)")));
-    EXPECT_THAT(warnings(field, "number(value)"), ElementsAre());
-    EXPECT_THAT(warnings(field, "key"), ElementsAre());
+    EXPECT_THAT(Run(Make().With(field, "value"), 2), is_refused);
   }
-  EXPECT_EQ(
-      Run(Make().With(&Query::max, "number(value)").With(&Query::where, "number(value) > 20"), 2),
-      "1:100 \n");
-  Run(Make()
-          .With(&Query::group_by, "value AS v")
-          .Count()
-          .With(&Query::having, "count > 0 AND v >= 50"),
-      2);
-  EXPECT_THAT(summary_.warnings, ElementsAre(HasSubstr("write number(value)")));
-  pairs_ = {{"a", R"({"n":9,"s":"9","o":{"s":"1.5"}})"}};
-  EXPECT_THAT(warnings(&Query::where, "value->>'n' > 5 AND value->>'s' != ''"), ElementsAre());
-  EXPECT_THAT(warnings(&Query::where, "value->>'s' > 5 AND json_extract(value, '$.o.s') > 1"),
-              ElementsAre(StartsWith("value->>'s' is text"), StartsWith("json_extract")));
+  EXPECT_EQ(Run(Make().With(&Query::max, "number(value), CAST(value AS TEXT), key"), 2),
+            "1:100 3:9 3:d \n");
+  EXPECT_THAT(Run(Make().With(&Query::group_by, "value AS v").With(&Query::having, "v >= 50"), 2),
+              is_refused);
+  for (const auto& [map, reduce] :
+       {std::pair("SELECT key FROM kv WHERE kv.value > 20", ""),
+        {"SELECT max(value) AS m FROM kv", ""},
+        {"SELECT value v FROM kv", "SELECT max(v) FROM mapped"},
+        {"SELECT value v FROM kv", "SELECT v FROM mapped WHERE v > 20"},
+        {"SELECT * FROM kv", "SELECT * FROM mapped ORDER BY ttl DESC, value"}}) {
+    EXPECT_THAT(Run(Make().With(&Query::map, map).With(&Query::reduce, reduce), 2),
+                HasSubstr("write number("))
+        << map;
+  }
+  pairs_.push_back({"e", "none"});
+  for (auto field : {&Query::order_by, &Query::sum, &Query::avg}) {
+    EXPECT_THAT(Run(Make().With(field, "value"), 2), is_refused);
+  }
+  EXPECT_EQ(Run(Make().With(&Query::avg, "number(value)"), 2), "2:36.0 \n");
+}
+
+TEST_F(ExecutionTest, AMemberThatIsComparedWithANumberCountsAsOne) {
+  pairs_ = {{"a", R"({"s":"9","o":{"s":9},"l":["x"]})"},
+            {"b", R"({"s":"100","o":{"s":"100"},"l":["b"]})"},
+            {"c", R"({"s":"n/a","o":{},"l":[]})"}};
+  for (const char* where :
+       {"value->>'s' > 20", "value->'o'->>'s' > 20", "json_extract(value, '$.o.s') = 100",
+        "20 < iif(value->>'s' = 100, '21', '3')", "value->>'s' IN (1, '100')",
+        "value->'l'->>0 = lower(key)"}) {
+    EXPECT_EQ(Run(Make().With(&Query::where, where).With(&Query::select, "key"), 2), "3:b \n")
+        << where;
+  }
+  EXPECT_THAT(Run(Make().With(&Query::group_by, "value->>'s'").With(&Query::having, "s > 20"), 2),
+              StartsWith("having: value->>'s' has numbers as text"));
 }
 
 TEST_F(ExecutionTest, RowsAreInTheOrderOfKeysUnlessAnotherIsGiven) {
@@ -251,7 +270,7 @@ TEST_F(ExecutionTest, ALimitInTheOrderOfKeysEndsTheMapEarly) {
 }
 
 TEST_F(ExecutionTest, ALimitKeepsTheOrderOfBinaryKeys) {
-  pairs_ = {{"a\xff", "1"}, {"b", "1"}, {"c\xff", "1"}};
+  pairs_ = {{"a\xff", "v"}, {"b", "v"}, {"c\xff", "v"}};
   ExpectSame(Make(), "SELECT key, value FROM kv");
   ExpectSame(Make().With(&Query::order_by, "value").Limit(2), "SELECT key, value FROM kv LIMIT 2");
 }

@@ -74,7 +74,7 @@ async function runQuery(post, { mode, keyspace }) {
   };
   try {
     const response = await post(`query?${new URLSearchParams(keyspace ? { keyspace } : {})}`, body);
-    const { columns, rows, keys, bytes, not_json: other, warnings = [] } = response;
+    const { columns, rows, keys, bytes, not_json: other } = response;
     const leftOut = other &&
       `Left out because they are not JSON: ${counted(other.count, "value")}, ` +
       `such as that of the key ${other.key === undefined ? `x'${other.key_hex}'` : other.key}`;
@@ -83,7 +83,7 @@ async function runQuery(post, { mode, keyspace }) {
       columns,
       rows,
       summary: `${cut}Read ${counted(keys, "key")}, ${size(bytes)}.`,
-      warning: [leftOut, ...warnings].filter(Boolean).join(". "),
+      warning: leftOut,
     });
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;

@@ -37,7 +37,7 @@ struct QuerySummary {
   // The values that were left out because they are not JSON, and the least of their keys.
   uint64_t not_json = 0;
   std::string not_json_key;
-  // Sentences for the user, such as that numbers were compared as text.
+  // Only libraries before 0.6.0 fill it. Later ones refuse to compare numbers as text.
   std::vector<std::string> warnings = {};
 };
 
