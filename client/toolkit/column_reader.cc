@@ -86,11 +86,12 @@ class ColumnReader final : public RecordReader {
         sample_(this->lines().Sample()),
         may_be_dump_(options.format == RecordFormat::kTsv && sample_.may_be_dump) {
     if (options.format == RecordFormat::kTsv) return;
-    separators_ = CommonSeparators(sample_.lines);
-    csv_.emplace(&this->lines(), separators_.front());
+    separator_ = SeparatorOf(sample_.lines);
+    csv_.emplace(&this->lines(), separator_.value_or(','));
   }
 
   absl::StatusOr<std::optional<client::TimedPair>> Next() override {
+    RETURN_IF_ERROR(separator_.status());
     while (true) {
       ASSIGN_OR_RETURN(Fields fields, csv_ ? csv_->Next() : NextTsvRow());
       if (fields.empty()) return std::nullopt;
@@ -132,12 +133,6 @@ class ColumnReader final : public RecordReader {
 
   // True: it is the header.
   absl::StatusOr<bool> TakeFirstRow(const Fields& fields) {
-    if (separators_.size() > 1) {
-      AddNote(
-          fmt::format("every row has '{}' and '{}', and the first is taken as the separator; "
-                      "a first line sep={} selects the other",
-                      separators_[0], separators_[1], separators_[1]));
-    }
     if (options_.header == HeaderRow::kAbsent) return false;
     if (options_.header == HeaderRow::kInferred) {
       if (IsAmbiguous(fields)) {
@@ -174,10 +169,6 @@ class ColumnReader final : public RecordReader {
     // Rows without a value, such as a title, do not decide what the next row is.
     const bool is_first = header_.empty() && !has_values_;
     if (!NamesKeyAndValue(fields) && !(is_first && IsAmbiguous(fields))) return false;
-    if (!is_first && fields == Fields{"key", "value"}) {
-      AddNote("it looks like a header, but was read as a record");
-      return false;
-    }
     return Error(
         "it may be a header or a record: delete the lines above it, or pass --no-header if all "
         "lines are records");
@@ -249,7 +240,7 @@ class ColumnReader final : public RecordReader {
   const RecordOptions options_;
   const LineSample& sample_;
   const bool may_be_dump_;
-  std::string separators_;      // The candidate separators, if the input is CSV.
+  absl::StatusOr<char> separator_ = '\t';
   std::optional<CsvRows> csv_;  // None: tsv.
   uint64_t rows_ = 0;
   Fields header_;  // Empty: there is none.

@@ -32,13 +32,13 @@ void AddSeparators(std::string_view line, bool& is_quoted, std::string& found) {
 
 }  // namespace
 
-std::string CommonSeparators(const std::vector<std::string>& lines) {
+absl::StatusOr<char> SeparatorOf(const std::vector<std::string>& lines) {
   std::optional<std::string> common;
   std::string row;
   bool is_quoted = false;
   for (const std::string& line : lines) {
     if (!is_quoted && IsEmptyCsvRow(line)) continue;
-    if (!common && IsSeparatorLine(line)) return line.substr(4);
+    if (!common && IsSeparatorLine(line)) return line[4];
     AddSeparators(line, is_quoted, row);
     if (is_quoted) continue;
     if (!common) common = row;
@@ -51,7 +51,11 @@ std::string CommonSeparators(const std::vector<std::string>& lines) {
   }
   // A quote inside a field may have left the first row open.
   if (!common) common = row;
-  return common->empty() ? "," : *common;
+  // Cells rarely contain a tab, but often the other two.
+  if (common->find('\t') != common->npos) return '\t';
+  if (common->size() < 2) return common->empty() ? ',' : common->front();
+  return absl::InvalidArgumentError(
+      "every row has a comma and a semicolon: name the separator in a first line sep=; or sep=,");
 }
 
 absl::StatusOr<Fields> CsvRows::Next() {

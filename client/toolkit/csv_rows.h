@@ -16,8 +16,9 @@ using Fields = std::vector<std::string>;
 // The widest sheet of Excel. It bounds the memory of a line that consists of separators.
 inline constexpr int kMaxColumns = 16'384;
 
-// The separators that every row has, the likeliest first; if there is none, one of the first row.
-std::string CommonSeparators(const std::vector<std::string>& lines);
+// The separator that every row has; if there is none, one of the first row. InvalidArgument: every
+// row has a comma and a semicolon.
+absl::StatusOr<char> SeparatorOf(const std::vector<std::string>& lines);
 
 class CsvRows {
  public:

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "client/sql/connection.h"
+#include "client/toolkit/record_reader.h"
 
 namespace flotilla::cli {
 
@@ -16,6 +17,9 @@ struct CsvImport {
   // Lines before the header, or before the first row.
   uint64_t skipped_lines = 0;
   std::string encoding;
+  toolkit::HeaderRow header = toolkit::HeaderRow::kInferred;
+  // The decimal mark; zero: a number that depends on it is refused.
+  char decimal = '\0';
 };
 
 struct Imported {
@@ -24,7 +28,8 @@ struct Imported {
   std::vector<std::string> notes;
 };
 
-// As in sqlite3, the first row names the columns of a table that does not exist, and they are TEXT.
+// The first row names the columns of a table that does not exist, and the other rows decide their
+// types. A column for numbers takes only numbers, and NULL for an empty field.
 absl::StatusOr<Imported> ImportCsv(sql::Connection& connection, const CsvImport& import);
 
 }  // namespace flotilla::cli

@@ -68,8 +68,8 @@ const std::vector<SqlShell::DotCommand>& SqlShell::DotCommands() {
        "list this database, and those of ATTACH 'NAME' AS other"},
       {".dump", "[TABLE...]", 0, SIZE_MAX, kPrints, &SqlShell::Dump, "print the database as SQL"},
       {".read", "FILE", 1, 1, kTakesFile, &SqlShell::Read, "run a script, up to its first error"},
-      {".import", "[--skip LINES] [--encoding NAME] FILE TABLE", 2, 7, kTakesFile,
-       &SqlShell::Import, "add the rows of a CSV file"},
+      {".import", "[--[no-]header] [--skip LINES] [--decimal .|,] [--encoding NAME] FILE TABLE", 2,
+       10, kTakesFile, &SqlShell::Import, "add the rows of a CSV file"},
       {".mode", "[table|csv|list|tabs|line|json]", 0, 1, kPrints, &SqlShell::Mode,
        "choose the form of results"},
       {".headers", "on|off", 1, 1, kPrints, &SqlShell::Headers,
@@ -190,10 +190,17 @@ absl::Status SqlShell::Import(const Words& arguments) {
       names.push_back(*word);
     } else if (option == "encoding" && has_value) {
       import.encoding = *++word;
+    } else if (option == "decimal" && has_value && (word[1] == "." || word[1] == ",")) {
+      import.decimal = (++word)->front();
+    } else if ((option == "header" || option == "no-header") &&
+               import.header == toolkit::HeaderRow::kInferred) {
+      import.header =
+          option == "header" ? toolkit::HeaderRow::kPresent : toolkit::HeaderRow::kAbsent;
     } else if (option != "csv" && !(option == "skip" && has_value &&
                                     absl::SimpleAtoi(*++word, &import.skipped_lines))) {
       return absl::InvalidArgumentError(
-          "the options of .import are --csv, --skip LINES and --encoding NAME");
+          "the options of .import are --csv, --header or --no-header, --skip LINES, --decimal . or "
+          ", and --encoding NAME");
     }
   }
   if (names.size() != 2) return absl::InvalidArgumentError(".import needs a file and a table");

@@ -186,13 +186,13 @@ TEST_F(LoadDumpTest, AHeaderBelowTheFirstRowIsRefused) {
                            "May 2024,\nsku,price\na,1\n"}) {
     EXPECT_THAT(Load("d", text), HasSubstr("line 2: it may be a header or a record"));
   }
-  EXPECT_EQ(Load("d", "a,1\nkey,value\n"), "a=1 key=value");
-  EXPECT_THAT(messages_, HasSubstr("line 2: it looks like a header, but was read as a record"));
+  EXPECT_THAT(Load("d", "a,1\nkey,value\n"), HasSubstr("line 2: it may be a header or a record"));
+  EXPECT_EQ(Load("d", "a,1\nkey,value\n", {"--no-header"}), "a=1 key=value");
 }
 
-TEST_F(LoadDumpTest, AnUncertainSeparatorIsNoted) {
-  EXPECT_EQ(Load("d", "a,1;2\n"), "a=1;2");
-  EXPECT_THAT(messages_, HasSubstr("sep=; selects the other"));
+TEST_F(LoadDumpTest, AnUncertainSeparatorIsRefused) {
+  EXPECT_THAT(Load("d", "1,5;tea\n"), HasSubstr("name the separator"));
+  EXPECT_EQ(Load("d", "sep=;\n1,5;tea\n"), "1,5=tea");
 }
 
 TEST_F(LoadDumpTest, DumpsOfEarlierReleasesLoadUnderAnyName) {

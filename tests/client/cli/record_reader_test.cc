@@ -189,8 +189,8 @@ TEST(RecordReaderTest, AHeaderNamesTheColumns) {
   EXPECT_THAT(
       Read(toolkit::RecordFormat::kCsv, "Report of 2024,\n,\nkey,value\na,1\n").status.ToString(),
       HasSubstr("line 3: it may be a header or a record"));
-  EXPECT_EQ(Read(toolkit::RecordFormat::kCsv, "a,1\nkey,value\n").pairs.back(),
-            (TimedPair{"key", "value"}));
+  EXPECT_THAT(Read(toolkit::RecordFormat::kCsv, "a,1\nkey,value\n").status.ToString(),
+              HasSubstr("--no-header"));
 }
 
 TEST(RecordReaderTest, QuotesAndSeparatorsOfCsvAreNotMisread) {
