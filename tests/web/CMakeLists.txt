@@ -24,6 +24,7 @@ flotilla_browser_test(web_query_time_test query_test.py CASES QueryTimeTest DEPE
   LABELS slow alone)
 flotilla_browser_test(web_http_api_test http_api_test.py DEPENDS flotilla flotilla-pd flotilla-store LABELS slow)
 flotilla_browser_test(web_watch_test watch_test.py DEPENDS flotilla flotilla-pd flotilla-store LABELS slow)
+flotilla_browser_test(web_sql_csv_test sql_csv_test.py DEPENDS flotilla flotilla-pd flotilla-store LABELS slow)
 # The label keeps it from sanitized builds, whose extension the system's programs cannot load.
 flotilla_browser_test(web_sql_test sql_test.py DEPENDS flotilla flotilla-pd flotilla-store flotilla-sqlite LABELS slow measures)
 

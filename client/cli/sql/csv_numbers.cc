@@ -14,10 +14,9 @@ namespace {
 
 // Groups of digits may also be apart by an apostrophe or by a space, which may be a no-break one.
 std::string PatternOf(char decimal, char grouping) {
-  return fmt::format(
-      R"([+-]?((\d+|[1-9]\d{{0,2}}([{1}'\x{{2019}} \x{{a0}}\x{{202f}}]\d{{3}})+)([{0}]\d*)?|[{0}]\d+))"
-      R"(([eE][+-]?\d+)?)",
-      decimal, grouping);
+  const std::string groups =
+      fmt::format(R"([1-9]\d{{0,2}}([{}'\x{{2019}} \x{{a0}}\x{{202f}}]\d{{3}})+)", grouping);
+  return fmt::format(R"([+-]?((\d+|{0})([{1}]\d*)?|[{1}]\d+)([eE][+-]?\d+)?)", groups, decimal);
 }
 
 }  // namespace

@@ -11,6 +11,7 @@
 #include "client/sql/connection.h"
 #include "client/toolkit/sql_json.h"
 #include "common/base/bytes.h"
+#include "common/sqlite/text_functions.h"
 
 namespace flotilla::cli {
 namespace {
@@ -18,10 +19,19 @@ namespace {
 // A table is printed in parts of this size, so later parts may have wider columns.
 constexpr size_t kTablePartBytes = 256 << 10;
 
+// A spreadsheet would run it, also in quotes. A negative number is no formula.
+bool MayBeFormula(std::string_view text) {
+  if (text.starts_with('\t') || text.starts_with('\r')) return true;
+  const std::string_view bare = Trimmed(text, " \t\r\n\v\f");
+  return bare.find_first_of("=+-@") == 0 && !sql::LooksLikeNumber(text);
+}
+
 std::string CsvField(std::string_view text) {
-  // Quotes tell an empty text from NULL.
-  if (!text.empty() && text.find_first_of(",\"\r\n") == text.npos) return std::string(text);
-  return '"' + absl::StrReplaceAll(ToAbsl(text), {{"\"", "\"\""}}) + '"';
+  std::string field = (MayBeFormula(text) ? "'" : "") + std::string(text);
+  // Quotes tell an empty text from NULL. Where fields end at semicolons or tabs, a formula could
+  // begin behind one.
+  if (!field.empty() && field.find_first_of(",;\t\"\r\n") == field.npos) return field;
+  return '"' + absl::StrReplaceAll(field, {{"\"", "\"\""}}) + '"';
 }
 
 std::string TextIn(SqlMode mode, std::string_view text) {
