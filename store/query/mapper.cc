@@ -25,6 +25,14 @@ uint64_t CopyColumn(sqlite3_stmt* row, int column, query::v1::Value& value) {
   return 2 * kValueBytes + bytes.size();
 }
 
+// Such a value was meant to count, but is cut short or in another encoding.
+bool BeginsAsObject(std::string_view value) {
+  constexpr std::string_view kBlanks = " \t\r\n";
+  if (value.starts_with("\xef\xbb\xbf")) value.remove_prefix(3);
+  value = Trimmed(value, kBlanks);
+  return value.starts_with('{') && Trimmed(value.substr(1), kBlanks).starts_with('"');
+}
+
 }  // namespace
 
 absl::Status Mapper::Open() {
@@ -89,6 +97,12 @@ absl::Status Mapper::Run(std::string_view sql, const Piece& piece,
   }
   for (size_t i = 0; i < piece.size(); ++i) {
     if (!table_.is_left_out()[i]) continue;
+    if (BeginsAsObject(piece[i].value)) {
+      return absl::InvalidArgumentError(
+          fmt::format("the value of the key {} is malformed JSON: correct it, or leave such values "
+                      "out with the condition json_valid(value)",
+                      QuotedKey(piece[i].key, kShownKeyBytes)));
+    }
     if (response.not_json() == 0 || piece[i].key < response.not_json_key()) {
       response.mutable_not_json_key()->assign(piece[i].key);
     }

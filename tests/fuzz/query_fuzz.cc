@@ -17,7 +17,15 @@ class QueryTarget final : public FuzzTarget {
     piece.Add({"key", input});
     const auto rows_of = [&](const char* sql) {
       query::v1::MapResponse response;
-      CHECK_OK(mapper_.Run(sql, piece, response));
+      // A malformed object fails the first statement, and the second leaves it out.
+      const absl::Status status = mapper_.Run(sql, piece, response);
+      if (absl::IsInvalidArgument(status)) {
+        CHECK_OK(mapper_.Run("SELECT 1 FROM kv WHERE typeof(value) = 'text' AND json_valid(value)",
+                             piece, response = {}));
+        CHECK(response.values().empty()) << status;
+        return std::string();
+      }
+      CHECK_OK(status);
       std::string rows;
       for (const query::v1::Value& value : response.values())
         rows += value.ShortDebugString() + ";";

@@ -88,6 +88,13 @@ TEST_F(MapperTest, ValuesThatAreNotJsonAreLeftOutAndCountedOnce) {
   }
 }
 
+TEST_F(MapperTest, AMalformedObjectIsLeftOutOnlyOnRequest) {
+  piece_.Add({"cut", R"( { "n":2)"});
+  piece_.Add({"whole", R"({"n":1})"});
+  EXPECT_THAT(Run("SELECT sum(value->>'n') FROM kv"), HasSubstr("is malformed JSON"));
+  EXPECT_EQ(Run("SELECT sum(value->>'n') FROM kv WHERE json_valid(value)"), "1 ");
+}
+
 TEST_F(MapperTest, AnErrorInARowNamesItsKey) {
   piece_.Add({"good", R"({"a":"{}"})"});
   piece_.Add({"bad\n", R"({"a":"text"})"});
@@ -128,12 +135,19 @@ std::string DrawJson(env::Random& random, int depth) {  // NOLINT(misc-no-recurs
 TEST_F(MapperTest, TheShortcutForJsonAgreesWithSqlite) {
   env::Random random(35);
   for (int round = 0; round < 30; ++round) {
-    piece_ = {};
+    Piece accepted;
     for (int i = 0; i < 200; ++i) {
       std::string json = DrawJson(random, 0);
       if (random.Chance(0.2)) json[random.Uniform(json.size())] = "\"\\,:}]0e.- x"[i % 12];
-      piece_.Add({std::to_string(i), json});
+      piece_ = {};
+      piece_.Add({"alone", json});
+      if (Run("SELECT value->>'a' FROM kv").find("is malformed JSON") == std::string::npos) {
+        accepted.Add({std::to_string(i), json});
+      } else {
+        ASSERT_EQ(Run("SELECT typeof(value) = 'text' AND json_valid(value) FROM kv"), "0 ") << json;
+      }
     }
+    piece_ = std::move(accepted);
     for (const char* call : {"{}->>'a'", "{}->>'$.ab'", "json_extract({}, '$.b')", "{}->>'a.b'",
                              "{}->>0", "json_array(json_extract({}, '$.a'))"}) {
       const auto with = [call](const char* argument) {
