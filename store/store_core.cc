@@ -122,7 +122,7 @@ StoreCore::StoreCore(const StoreCoreOptions& options, const StoreIdentity& ident
                 .codec = deps_.codec},
                options.peer),
       host_(MakeHost(options.host, identity.store_id, deps_, &manager_)),
-      reader_(identity.store_id, &index_, &host_, deps_.clock),
+      reader_(identity.store_id, &index_, &host_, deps_.clock, deps_.agreed_time),
       in_flight_(options.in_flight, deps_.metrics),
       reads_(options.reads, deps_.clock, &in_flight_, deps_.metrics, deps_.are_clients_well,
              &host_.gates()),
@@ -314,6 +314,12 @@ absl::StatusOr<std::unique_ptr<StoreCore>> StoreCore::Open(const StoreCoreOption
                                                            std::function<uint64_t()> used_bytes) {
   std::unique_ptr<StoreCore> core(
       new StoreCore(options, identity, dependencies, std::move(used_bytes)));
+  // A new store has no keys that could expire, and the previous release's PD tells no time.
+  env::AdjustedClock* const time = dependencies.agreed_time;
+  if (time != nullptr && !time->is_set() &&
+      (options.generation <= 1 || options.cluster_version < kNewestClusterVersion)) {
+    time->Set(time->WallMillis(), time->Now());
+  }
   RETURN_IF_ERROR(core->OpenSnapshots(options.snapshot));
   RETURN_IF_ERROR(core->Recover());
   return core;

@@ -1,5 +1,7 @@
 #include "store/heartbeat/store_heartbeat.h"
 
+#include <algorithm>
+#include <chrono>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -63,6 +65,12 @@ bool StoreHeartbeat::RunOnce() {
   if (now >= next_ping_) {
     next_ping_ = now + kPingInterval;
     Ping();
+    env::AdjustedClock* const time = options_.agreed_time;
+    if (time != nullptr && !time->is_set()) {
+      // Requests wait for the time.
+      next_ping_ = now + kPingInterval / 5;
+      SettleTime(*time);
+    }
   }
   if (!is_due_.exchange(false) && now < next_) return false;
   next_ = now + options_.interval;
@@ -103,6 +111,31 @@ void StoreHeartbeat::Ping() {
         pings->agreed_ms = is_prompt ? response->agreed_ms() : 0;
         pings->missed_stores = {response->missed_stores().begin(), response->missed_stores().end()};
       });
+}
+
+// Of this store's clock and PD's, the earlier one expires no key too early.
+void StoreHeartbeat::SettleTime(env::AdjustedClock& time) {
+  constexpr env::Duration kPatience = std::chrono::seconds(5);
+  const env::Instant now = clock_->Now();
+  // While no region has a leader, the stores that would decide the vote may still be absent.
+  const auto has_leader = [](const RegionViewPtr& view) { return view->peer->leader.load() != 0; };
+  if (std::ranges::none_of(index_->All(), has_leader)) could_serve_since_ = now;
+  if (now < could_serve_since_ + kPatience) return;
+  {
+    MutexLock lock(pings_->mutex);
+    if (pings_->timestamp_ms != 0) {
+      LOG_WARN("store {}: no majority of clocks agrees, using the earlier of its own and PD's",
+               store_id_);
+      return time.Set(std::min(clock_->WallMillis(), pings_->timestamp_ms), now);
+    }
+    if (std::exchange(pings_->awaits_timestamp, true)) return;
+  }
+  pd_->GetTimestamps(1, [pings = pings_](const absl::StatusOr<pdclient::Timestamp>& timestamp) {
+    MutexLock lock(pings->mutex);
+    pings->awaits_timestamp = false;
+    pings->timestamp_ms =
+        static_cast<int64_t>(timestamp.value_or(0) >> pdclient::kTimestampLogicalBits);
+  });
 }
 
 void StoreHeartbeat::Send() {

@@ -74,10 +74,15 @@ class StoreHeartbeat final : public env::Stage {
     // PD's time in the last answer, or 0, and when that answer arrived.
     int64_t agreed_ms ABSL_GUARDED_BY(mutex) = 0;
     env::Instant answered_at ABSL_GUARDED_BY(mutex);
+    bool awaits_timestamp ABSL_GUARDED_BY(mutex) = false;
+    // The time of a timestamp that has arrived since the last ping, or 0.
+    int64_t timestamp_ms ABSL_GUARDED_BY(mutex) = 0;
   };
 
   void Send();
   void Ping();
+  // Sets the time if no majority of clocks has agreed since the start.
+  void SettleTime(env::AdjustedClock& time);
 
   const StoreId store_id_;
   const RegionIndex* const index_;
@@ -86,6 +91,8 @@ class StoreHeartbeat final : public env::Stage {
   const DiskUsage disk_usage_;
   const StoreHeartbeatOptions options_;
   const int64_t started_ms_;
+  // Since when only the lack of a time keeps the store from serving.
+  env::Instant could_serve_since_ = clock_->Now();
   env::Waker* waker_ = nullptr;
   std::atomic<bool> is_due_{false};
   env::Instant next_;

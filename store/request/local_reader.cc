@@ -19,6 +19,7 @@ namespace {
 
 // For requests without a deadline: no client waits longer.
 constexpr env::Duration kDefaultDeadline = std::chrono::seconds(60);
+constexpr uint64_t kTimeBackoffMs = 100;
 
 absl::Status DataIsNotReady(const RegionView& view) {
   errorpb::Error error;
@@ -59,13 +60,23 @@ absl::Status CheckFence(const Region& region, const std::string& source, Access 
 }  // namespace
 
 LocalReader::LocalReader(StoreId store_id, const RegionIndex* index,
-                         multiraft::Replicator* replicator, const env::Clock* clock)
-    : store_id_(store_id), index_(index), replicator_(replicator), clock_(clock) {}
+                         multiraft::Replicator* replicator, const env::Clock* clock,
+                         const env::AdjustedClock* agreed_time)
+    : store_id_(store_id),
+      index_(index),
+      replicator_(replicator),
+      clock_(clock),
+      agreed_time_(agreed_time) {}
 
 absl::StatusOr<RegionViewPtr> LocalReader::Admit(const kvrpcpb::Context& context,
                                                  Access access) const {
   if (context.peer().store_id() != store_id_.value()) [[unlikely]] {
     return errors::StoreNotMatch(StoreId(context.peer().store_id()), store_id_);
+  }
+  // By its own clock, the store might take live keys for expired ones.
+  if (agreed_time_ != nullptr && !agreed_time_->is_set()) [[unlikely]] {
+    return errors::ServerIsBusy("the store has just started, and waits for the cluster's time",
+                                kTimeBackoffMs);
   }
   const RegionId region_id(context.region_id());
   RegionViewPtr view = index_->Find(region_id);

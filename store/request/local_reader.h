@@ -13,6 +13,7 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "common/env/adjusted_clock.h"
 #include "common/env/clock.h"
 #include "common/multiraft/proposal.h"
 #include "store/admission/ticket.h"
@@ -32,9 +33,10 @@ enum class Access {
 
 class LocalReader {
  public:
-  // All must outlive the reader.
+  // All must outlive the reader. No request is admitted until `agreed_time` is set, unless it is
+  // null.
   LocalReader(StoreId store_id, const RegionIndex* index, multiraft::Replicator* replicator,
-              const env::Clock* clock);
+              const env::Clock* clock, const env::AdjustedClock* agreed_time = nullptr);
 
   // The region that the request is for, if the request fits it: StoreNotMatch, RegionNotFound,
   // MismatchPeerId, StaleCommand, EpochNotMatch, FlashbackInProgress, Standby otherwise, or the
@@ -91,6 +93,7 @@ class LocalReader {
   const RegionIndex* const index_;
   multiraft::Replicator* const replicator_;
   const env::Clock* const clock_;
+  const env::AdjustedClock* const agreed_time_;
 };
 
 }  // namespace flotilla::store

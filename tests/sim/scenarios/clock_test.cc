@@ -84,6 +84,40 @@ TEST_F(ClockTest, StoresWithWrongClocksKeepKeysAlsoWithoutPd) {
   EXPECT_FALSE(exists());
 }
 
+TEST_F(ClockTest, AStoreThatRestartsWithPdWaitsForTheTime) {
+  ClientNode client(&cluster_->world(), &cluster_->fabric(), "raw",
+                    {LibraryOptions(), 0, KeyspaceId(1)}, env::Random(1));
+  ASSERT_EQ(client.Connect(), absl::OkStatus());
+  client.raw().PutAsync("k", "v", {.ttl = seconds(600)}, [](const auto& put) { CHECK_OK(put); });
+  RunFor(seconds(2));
+  // Its partners are cut off from PD, so that it stays alone with a PD that contradicts it.
+  for (const auto& wrong : cluster_->stores()) {
+    pd().Kill();
+    Kill(*wrong);
+    for (const auto& store : cluster_->stores()) {
+      store->SetWallSkew(store == wrong ? kWrongByMs : 0);
+      if (store != wrong) store->scheduler().HoldStage("heartbeat", true);
+    }
+    pd().Start(env::Random(2));
+    ASSERT_TRUE(RunUntil([&] { return cluster_->PdLeader() != nullptr; }));
+    Restart(*wrong);
+    for (int i = 0; i < 30; ++i) {
+      for (const store::RegionViewPtr& view : cluster_->Led()) {
+        cluster_->StoreOf(StoreId(view->self.store_id()))
+            ->core()
+            .host()
+            .TransferLeadership(view->region.id(),
+                                PeerId(view->region.FindPeerOn(wrong->id())->id()), nullptr);
+      }
+      std::optional<bool> found;
+      client.raw().GetAsync("k", {}, [&](const auto& value) { found = value.value().has_value(); });
+      ASSERT_TRUE(RunUntil([&] { return found.has_value(); }));
+      ASSERT_TRUE(*found) << wrong->host();
+      RunFor(milliseconds(200));
+    }
+  }
+}
+
 TEST_F(ClockTest, TimestampsThatAreAheadExpireNoOldValue) {
   StepAllClocks();
   RunFor(seconds(10));
