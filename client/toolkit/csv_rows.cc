@@ -51,11 +51,12 @@ absl::StatusOr<char> SeparatorOf(const std::vector<std::string>& lines) {
   }
   // A quote inside a field may have left the first row open.
   if (!common) common = row;
-  // Cells rarely contain a tab, but often the other two.
-  if (common->find('\t') != common->npos) return '\t';
-  if (common->size() < 2) return common->empty() ? ',' : common->front();
-  return absl::InvalidArgumentError(
-      "every row has a comma and a semicolon: name the separator in a first line sep=; or sep=,");
+  if (common->empty()) return ',';
+  // The first cell rarely contains a tab, but later ones often contain the other two.
+  if (common->size() == 1 || common->front() == '\t') return common->front();
+  return absl::InvalidArgumentError(fmt::format(
+      "every row has '{0}' and '{1}': name the separator in a first line sep={0} or sep={1}",
+      (*common)[0], (*common)[1]));
 }
 
 absl::StatusOr<Fields> CsvRows::Next() {

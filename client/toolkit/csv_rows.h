@@ -17,7 +17,7 @@ using Fields = std::vector<std::string>;
 inline constexpr int kMaxColumns = 16'384;
 
 // The separator that every row has; if there is none, one of the first row. InvalidArgument: every
-// row has a comma and a semicolon.
+// row has two.
 absl::StatusOr<char> SeparatorOf(const std::vector<std::string>& lines);
 
 class CsvRows {

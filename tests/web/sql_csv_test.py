@@ -44,6 +44,7 @@ class SqlCsvTest(SqlCase):
         self.assertIn("another decimal mark", self.imported(name, "a;12.5", "--decimal ,", code=1))
         self.assertEqual(self.imported(name, "a,1.300\nb,\nc, 2e3"), [["a", 1.3], ["b", None], ["c", 2000]])
         self.sql(name, "DROP TABLE t")
+        self.assertIn("line 4: 'n/a' in the column n", self.imported(name, "n\n9\n10\nn/a\n", code=1))
         text = "n,real,zip,long,mixed\n9,1.5,01067,12345678901234567890,1\n10,2,10115,1,x\n"
         rows = [[9, 1.5, "01067", "12345678901234567890", "1"], [10, 2, "10115", "1", "x"]]
         self.assertEqual(self.imported(name, text), rows)

@@ -52,7 +52,7 @@ FieldKind KindOfType(const std::string& type) {
   const auto has = [upper = absl::AsciiStrToUpper(type)](const char* part) {
     return absl::StrContains(upper, part);
   };
-  if (type.empty()) return FieldKind::kEmpty;
+  if (type.empty()) return FieldKind::kUnknown;
   if (has("INT") && !has("POINT") && !has("INTERVAL")) return FieldKind::kInteger;
   const bool is_real = has("REAL") || has("FLOA") || has("DOUB") || has("NUMERIC") ||
                        has("NUMBER") || has("DEC") || has("MONEY");
@@ -186,7 +186,7 @@ class Importer {
       while (!used.insert(absl::AsciiStrToLower(name)).second) name += "_" + number;
       columns_.push_back(std::move(name));
     }
-    kinds_.assign(columns_.size(), FieldKind::kEmpty);
+    kinds_.assign(columns_.size(), FieldKind::kUnknown);
     return import_.header != toolkit::HeaderRow::kAbsent;
   }
 
@@ -217,17 +217,25 @@ class Importer {
     return AmbiguousFirstRow();
   }
 
-  // A column without a type holds numbers if all its fields are numbers.
+  // A column without a type holds numbers if most of its fields are numbers. The others are then
+  // refused, because one "n/a" would otherwise turn all numbers into text.
   absl::Status InferKinds(bool has_header) {
-    if (std::ranges::count(kinds_, FieldKind::kEmpty) == 0) return absl::OkStatus();
+    if (std::ranges::count(kinds_, FieldKind::kUnknown) == 0) return absl::OkStatus();
     const std::vector<FieldKind> declared = kinds_;
+    std::vector<int64_t> lead_of_numbers(kinds_.size());
     RETURN_IF_ERROR(pass_->ForEachRecord(has_header, [&](const Fields& fields) {
       for (size_t i = 0; i < std::min(fields.size(), kinds_.size()); ++i) {
-        if (declared[i] != FieldKind::kEmpty || kinds_[i] == FieldKind::kText) continue;
-        kinds_[i] = std::max(kinds_[i], numbers_->KindOf(fields[i]));
+        if (declared[i] != FieldKind::kUnknown || toolkit::IsBlankLine(fields[i])) continue;
+        const bool is_number = numbers_->IsNumber(fields[i]);
+        lead_of_numbers[i] += is_number ? 1 : -1;
+        if (is_number) kinds_[i] = std::max(kinds_[i], numbers_->KindOf(fields[i]));
       }
       return absl::OkStatus();
     }));
+    for (size_t i = 0; i < kinds_.size(); ++i) {
+      if (declared[i] == FieldKind::kUnknown && lead_of_numbers[i] <= 0)
+        kinds_[i] = FieldKind::kText;
+    }
     return Rewind();
   }
 
@@ -312,7 +320,6 @@ class Importer {
   std::optional<Pass> pass_;
   std::optional<CsvNumbers> numbers_;
   Fields columns_;
-  // For each column; kEmpty: its type is not known.
   std::vector<FieldKind> kinds_;
   uint64_t short_rows_ = 0;
   uint64_t first_short_line_ = 0;

@@ -47,7 +47,6 @@ bool CsvNumbers::IsNumber(std::string_view field) const {
 FieldKind CsvNumbers::KindOf(std::string_view field) const {
   // A double holds so many decimal digits, and prints them with up to two more.
   constexpr ptrdiff_t kMaxRealDigits = 17;
-  if (toolkit::IsBlankLine(field)) return FieldKind::kEmpty;
   std::optional<std::string> plain = Plain(field, decimal_ == ',' ? ',' : '.');
   if (!plain.has_value()) plain = Plain(field, decimal_ == ',' ? '.' : ',');
   if (!plain.has_value() || plain->starts_with('+')) return FieldKind::kText;
@@ -78,8 +77,8 @@ absl::StatusOr<std::string> CsvNumbers::Read(std::string_view field) const {
   }
   return absl::InvalidArgumentError(
       IsNumber(field) ? "has another decimal mark than --decimal names"
-                      : "is not a number: correct it, leave it empty for NULL, or import into a "
-                        "column of type TEXT");
+                      : "is not a number: correct it, leave it empty for NULL, or create the table "
+                        "with TEXT for this column");
 }
 
 }  // namespace flotilla::cli

@@ -13,8 +13,8 @@
 
 namespace flotilla::cli {
 
-// A column has the last of these that one of its fields has.
-enum class FieldKind { kEmpty, kInteger, kReal, kText };
+// A column of numbers has the last of these that one of its fields has.
+enum class FieldKind { kUnknown, kInteger, kReal, kText };
 
 class CsvNumbers {
  public:

@@ -128,7 +128,7 @@ TEST_F(LoadDumpTest, TheFormatIsInferred) {
   EXPECT_THAT(Load("d", "key\tvalue\na\t\"x\ny\tz\"\n"), HasSubstr("pass --format csv"));
   EXPECT_THAT(Load("names.tsv", "Smith, John\n"), HasSubstr("there is no tab"));
   EXPECT_THAT(Load("list", "[{\"key\":\"a\",\n"), HasSubstr("a JSON array begins here"));
-  EXPECT_EQ(Load("data.jsonl", "a,x\ty\n", {"--format", "csv"}), "a=x\ty");
+  EXPECT_EQ(Load("data.jsonl", "sep=,\na,x\ty\n", {"--format", "csv"}), "a=x\ty");
   EXPECT_EQ(cli_.RunJson({"kv", "load", "-"}, ExitCode::kOk, "a;1\n").at("format"), "csv");
 }
 
