@@ -165,8 +165,7 @@ absl::Status NotApplicable(std::string_view option, std::string_view path, std::
 void GlobalOptions::Declare(CLI::App& root) {
   root.add_option("--pd", pd,
                   "Addresses of PD members, host:port[,host:port]; default: FLOTILLA_PD, else "
-                  "127.0.0.1:2379")
-      ->check(NotEmpty());
+                  "127.0.0.1:2379");
   root.add_option(
       "--tls-ca", ca,
       "For TLS: PEM file of the authority of the servers' certificates; default: FLOTILLA_CA");
@@ -177,7 +176,6 @@ void GlobalOptions::Declare(CLI::App& root) {
   root.add_option("--token-file", token_file,
                   "File with your token or JWT, instead of a certificate; default: "
                   "FLOTILLA_TOKEN_FILE, or the token in FLOTILLA_TOKEN")
-      ->check(NotEmpty())
       ->excludes("--tls-cert", "--tls-key");
   root.add_option("--keyspace", keyspace, "Keyspace of commands that work on keys")
       ->capture_default_str();
@@ -191,9 +189,8 @@ void GlobalOptions::Declare(CLI::App& root) {
   root.add_flag("--unary", unary, "Send one RPC per request instead of using batch streams");
   root.add_flag("--no-forwarding", no_forwarding, "Never reach a server through another one");
   root.add_option(
-          "--zone", zone,
-          "Zone of this host: read from replicas on stores with that label; default: FLOTILLA_ZONE")
-      ->check(NotEmpty());
+      "--zone", zone,
+      "Zone of this host: read from replicas on stores with that label; default: FLOTILLA_ZONE");
   TakeTime(root.add_option("--timeout", timeout_seconds,
                            "Timeout of an operation; for scan, checksum and dump, of each region"),
            0.001)

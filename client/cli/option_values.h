@@ -50,7 +50,7 @@ CLI::Option* AddAtOption(CLI::App& app, uint64_t& timestamp, const std::string& 
 CLI::Option* TakeSize(CLI::Option* option, int64_t max);
 // The option takes a number from `min` on.
 CLI::Option* TakeNumberFrom(CLI::Option* option, int min);
-// Refuses an empty value. An unset shell variable yields one, and must not select the default.
+// Refuses an empty value. cli.cc adds it to all options but those for keys and values.
 CLI::Validator NotEmpty();
 
 // Keys, ranges and values on the command line.

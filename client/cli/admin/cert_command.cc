@@ -80,12 +80,10 @@ class CertCommand final : public ResultCommand {
         app.add_flag("--replace", replace_, "Replace the existing authority by a new one")
             ->excludes(renew);
     CLI::Option* const out =
-        app.add_option("--out", user_directory_, "With --user: directory for the user's files")
-            ->check(NotEmpty());
+        app.add_option("--out", user_directory_, "With --user: directory for the user's files");
     out->needs(
         app.add_option("--user", user_,
                        "Issue one certificate for this user of the running cluster, and no other")
-            ->check(NotEmpty())
             ->needs(out)
             ->excludes(host, renew, replace));
     AddExamples(app, {"cert --dir certs --host 10.0.0.1 --host 10.0.0.2",

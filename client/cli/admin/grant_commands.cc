@@ -23,11 +23,8 @@ class ScopeArguments {
  public:
   void Declare(CLI::App& app) {
     CLI::Option* const prefix =
-        app.add_option("--prefix", prefix_, "Only the raw and transactional keys that begin so")
-            ->check(NotEmpty());
-    app.add_option("--db", database_, "Only this SQL database")
-        ->check(NotEmpty())
-        ->excludes(prefix);
+        app.add_option("--prefix", prefix_, "Only the raw and transactional keys that begin so");
+    app.add_option("--db", database_, "Only this SQL database")->excludes(prefix);
   }
   bool is_given(const CommandContext& context) const {
     return NamesKeys(context) || !prefix_.empty() || !database_.empty();
@@ -110,10 +107,8 @@ class RevokeCommand final : public ResultCommand {
     CLI::Option* const file =
         app.add_option("--cert", file_, "Revoke the certificate in this PEM file instead, for good")
             ->type_name(kFileType)
-            ->check(NotEmpty())
             ->excludes(name);
     app.add_option("--serial", serial_, "Likewise, by its hexadecimal serial number")
-        ->check(NotEmpty())
         ->excludes(name, file);
     AddExamples(app, {"revoke shop --keyspace orders", "revoke --cert shop/shop.pem"});
   }

@@ -307,9 +307,6 @@ class LockResolveCommand final : public ResultCommand {
   void Declare(CLI::App& app) override {
     app.add_option("keys", keys_, "Keys whose locks are resolved")->check(NotEmpty());
     range_.Declare(app);
-    // An empty bound would silently widen the range.
-    for (const char* bound : {"--start", "--end", "--prefix"})
-      app.get_option(bound)->check(NotEmpty());
     app.add_flag("--all", all_, "Resolve the locks of the whole keyspace");
     TakeNumberFrom(app.add_option("--transaction", transaction_,
                                   "Only the locks of this transaction, as in `flotilla lock list`"),

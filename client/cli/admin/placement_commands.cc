@@ -81,8 +81,7 @@ class RuleSetCommand final : public ResultCommand {
     app.add_option("--index", index_, "Position of the rule in its group");
     app.add_flag("--override", override_,
                  "Override the rules of the same group with a lower index");
-    app.add_option("--for", keyspace_, "Keyspace to which the rule applies; default: all keys")
-        ->check(NotEmpty());
+    app.add_option("--for", keyspace_, "Keyspace to which the rule applies; default: all keys");
     TakeNumberFrom(app.add_option("--count", count_, "Replicas"), 1)->capture_default_str();
     app.add_option("--role", role_, "Role of the replicas")
         ->check(CLI::IsMember({"voter", "leader", "follower", "learner"}))
@@ -97,7 +96,6 @@ class RuleSetCommand final : public ResultCommand {
     auto* file = app.add_option("--file", file_,
                                 "File of rules in JSON, as listed by `--json`; -: standard input")
                      ->type_name(kFileType)
-                     ->check(NotEmpty())
                      ->excludes(id);
     // The file describes each rule completely.
     file->excludes("--group", "--index", "--override", "--for", "--count", "--role", "--on",

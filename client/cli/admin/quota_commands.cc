@@ -168,7 +168,7 @@ toolkit::Table UsageTable(std::vector<std::string> titles) {
 
 class KeyspaceUsageCommand final : public ResultCommand {
   void Declare(CLI::App& app) override {
-    app.add_option("name", name_, "Only this keyspace")->check(NotEmpty());
+    app.add_option("name", name_, "Only this keyspace");
     AddExamples(app, {"keyspace usage", "keyspace usage orders --json"});
   }
 

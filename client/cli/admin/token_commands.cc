@@ -91,12 +91,10 @@ class UserTokenListCommand final : public ResultCommand {
 
 class UserTokenRevokeCommand final : public ResultCommand {
   void Declare(CLI::App& app) override {
-    CLI::Option* const id =
-        app.add_option("id", id_, "As `flotilla token list` shows it")->check(NotEmpty());
+    CLI::Option* const id = app.add_option("id", id_, "As `flotilla token list` shows it");
     app.add_option("--file", file_,
                    "Revoke the token or JWT in this file instead; - is standard input")
         ->type_name(kFileType)
-        ->check(NotEmpty())
         ->excludes(id);
     AddExamples(app, {"token revoke 9F86D081884C", "token revoke --file leaked.jwt"});
   }
@@ -156,21 +154,18 @@ class IssuerSetCommand final : public ResultCommand {
         app.add_option(
                "--keys", keys_,
                "File with its public keys, a JWK set; - is standard input. PD then fetches none")
-            ->type_name(kFileType)
-            ->check(NotEmpty());
+            ->type_name(kFileType);
     app.add_option("--jwks-uri", jwks_uri_,
                    "Where PD fetches its keys; auto, the default for a new issuer: where the "
                    "OpenID configuration at --url says")
-        ->check(NotEmpty())
         ->excludes(keys);
     app.add_option("--jwks-ca", ca_,
                    "PEM file with the authorities that PD trusts when it fetches; system, the "
                    "default: those of its machine")
         ->type_name(kFileType)
-        ->check(NotEmpty())
         ->excludes(keys);
     const auto add = [&app](const char* option, std::string* text, const char* help) {
-      app.add_option(option, *text, help)->check(NotEmpty());
+      app.add_option(option, *text, help);
     };
     add("--url", &url_, "The claim iss of its tokens; required for a new issuer");
     add("--audience", &audience_, "What the claim aud must include; default: flotilla");

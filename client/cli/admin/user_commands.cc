@@ -43,18 +43,14 @@ class UserCreateCommand final : public ResultCommand {
   void Declare(CLI::App& app) override {
     app.add_option("name", name_,
                    "Its name, which its certificates have as common or alternative name")
-        ->check(NotEmpty())
         ->required();
     app.add_option("--group", groups_, "A group that it joins; can be repeated")
         ->allow_extra_args(false);
-    CLI::Option* const out =
-        app.add_option("--cert-out", directory_,
-                       "Issue a certificate, and write its files into this directory")
-            ->check(NotEmpty());
+    CLI::Option* const out = app.add_option(
+        "--cert-out", directory_, "Issue a certificate, and write its files into this directory");
     app.add_option(
            "--authority", authority_,
            "Directory with ca.pem and ca-key.pem of `flotilla cert`; default: that of --tls-ca")
-        ->check(NotEmpty())
         ->needs(out);
     app.add_option("--days", days_, "Validity of the certificate in days")
         ->check(CLI::Range(1, 36500))

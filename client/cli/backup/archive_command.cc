@@ -82,18 +82,15 @@ absl::Status CheckNeedsNoKey(CommandContext& context) {
 void ArchiveCommand::Declare(CLI::App& app) {
   app.add_option("location", location_, "A directory, or s3://BUCKET/PREFIX")
       ->required()
-      ->check(NotEmpty())
       ->type_name(kFileType);
   DeclareMore(app);
 }
 
 void ArchiveCommand::DeclareId(CLI::App& app) {
-  app.add_option("id", id_, "Id of the backup; default: the newest complete one")
-      ->check(NotEmpty());
+  app.add_option("id", id_, "Id of the backup; default: the newest complete one");
   app.add_option_function<uint64_t>(
          "--cluster", [this](uint64_t id) { cluster_id_ = id; },
          "Id of the cluster whose backups are meant, if the location has those of several")
-      ->check(NotEmpty())
       ->type_name("ID")
       ->excludes("id");
 }
@@ -103,7 +100,7 @@ absl::StatusOr<backup::Manifest> ArchiveCommand::ReadChosen(const backup::Archiv
 }
 
 void ArchiveCommand::DeclareKey(CLI::App& app, const std::string& help) {
-  app.add_option("--key-file", key_file_, help)->check(NotEmpty())->type_name(kFileType);
+  app.add_option("--key-file", key_file_, help)->type_name(kFileType);
 }
 
 void ArchiveCommand::DeclareEncryption(CLI::App& app, const std::string& help) {

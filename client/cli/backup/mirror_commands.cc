@@ -32,10 +32,10 @@ std::vector<std::string> NeverMirrored() {
 class TargetCommand : public ResultCommand {
  protected:
   void DeclareTarget(CLI::App& app, const std::string& help) {
-    app.add_option("--to", to_, help)->check(NotEmpty());
+    app.add_option("--to", to_, help);
     auto* const plain = app.add_flag("--to-no-tls", is_plain_, "The target has no TLS");
     const auto add = [&](const char* name, std::string& file, const char* text) {
-      app.add_option(name, file, text)->check(NotEmpty())->type_name(kFileType)->excludes(plain);
+      app.add_option(name, file, text)->type_name(kFileType)->excludes(plain);
     };
     add("--to-tls-ca", tls_.ca, "PEM file of the target's authority; default: --tls-ca");
     add("--to-tls-cert", tls_.cert,
@@ -48,7 +48,6 @@ class TargetCommand : public ResultCommand {
         .add_option_function<uint64_t>(
             "--source", [this](uint64_t id) { source_id_ = id; },
             "Id of the source cluster, if the target has mirrors from several")
-        ->check(NotEmpty())
         ->type_name("ID");
   }
 

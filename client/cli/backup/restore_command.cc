@@ -37,12 +37,9 @@ class RestoreCommand final : public ArchiveCommand {
     app.add_option(
            "--at", at_,
            fmt::format("Restore from a continuous log, as of `latest`, {}", toolkit::kTimeForms))
-        ->check(NotEmpty())
         ->excludes("id");
-    app.add_option("--as", options_.new_name, "With --keyspace: restore it under this name")
-        ->check(NotEmpty());
-    app.add_option("--prefix", prefix_, "With --keyspace: restore only the keys with this prefix")
-        ->check(NotEmpty());
+    app.add_option("--as", options_.new_name, "With --keyspace: restore it under this name");
+    app.add_option("--prefix", prefix_, "With --keyspace: restore only the keys with this prefix");
     app.add_flag("--replace", options_.replaces,
                  "First delete the keys that exist where it restores");
     app.add_flag("--yes", yes_, "With --replace, or --cancel without a location: do not ask");

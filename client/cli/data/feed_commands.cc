@@ -49,12 +49,9 @@ class WatchCommand final : public ResultCommand {
   void Declare(CLI::App& app) override {
     range_.Declare(app);
     auto* after = app.add_option("--after", after_,
-                                 fmt::format("Begin after {}; default: now", toolkit::kTimeForms))
-                      ->check(NotEmpty());
-    app.add_option("--until", until_, "End after the changes up to this time, such as `now`")
-        ->check(NotEmpty());
+                                 fmt::format("Begin after {}; default: now", toolkit::kTimeForms));
+    app.add_option("--until", until_, "End after the changes up to this time, such as `now`");
     app.add_option("--feed", name_, "Begin at the position of this named feed, and advance it")
-        ->check(NotEmpty())
         ->excludes(after);
     app.add_flag("--contents", options_.with_contents, "First print the keys as they are then");
     app.add_flag("--old-values", options_.with_old_values, "Also print the previous values");
@@ -142,8 +139,7 @@ class CreateFeedCommand final : public ResultCommand {
   void Declare(CLI::App& app) override {
     app.add_option("name", name_, "Its name")->required();
     app.add_option("--after", after_,
-                   fmt::format("Its position: {}; default: now", toolkit::kTimeForms))
-        ->check(NotEmpty());
+                   fmt::format("Its position: {}; default: now", toolkit::kTimeForms));
   }
 
   absl::StatusOr<Result> Execute(CommandContext& context) override {

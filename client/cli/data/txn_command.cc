@@ -241,8 +241,7 @@ class TxnCommand final : public Command {
  public:
   void Declare(CLI::App& app) override {
     app.add_option("file", file_, "Script; - or none: standard input, interactive on a terminal")
-        ->type_name(kFileType)
-        ->check(NotEmpty());
+        ->type_name(kFileType);
     arguments_.Declare(app);
     app.add_flag("--check", check_, "Only check the script; needs no cluster");
     app.footer("Statements, one a line; a script without begin is one transaction:\n" +

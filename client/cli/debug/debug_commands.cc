@@ -165,8 +165,7 @@ Json RegionsWithoutKeys(const toolkit::ClusterState& state) {
 class BundleCommand final : public ResultCommand {
   void Declare(CLI::App& app) override {
     app.add_option("file", path_, "The .tar.gz file to write; default: flotilla-bundle-TIME.tar.gz")
-        ->type_name(kFileType)
-        ->check(NotEmpty());
+        ->type_name(kFileType);
     app.add_flag("--redact", redacts_, "Leave out the keys of users");
     TakeTime(app.add_option("--profile", profile_seconds_,
                             "Length of the CPU profiles, rounded up to seconds; 0: none"),

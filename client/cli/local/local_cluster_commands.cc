@@ -168,8 +168,7 @@ class UpCommand final : public ResultCommand {
                    "Flag to pass to every flotilla-pd, such as --pd-flag=--x=1");
     app.add_option("--store-flag", store_flags_, "Flag to pass to every flotilla-store");
     app.add_option("--certs", certs_,
-                   "Directory of certificates made by `flotilla cert`; enables TLS")
-        ->check(NotEmpty());
+                   "Directory of certificates made by `flotilla cert`; enables TLS");
     TakeTime(app.add_option("--healthy-within", healthy_seconds_,
                             "Maximum time to wait for a healthy cluster; then the servers of a new "
                             "cluster are stopped, those of an existing one keep running"),

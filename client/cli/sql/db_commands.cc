@@ -104,7 +104,6 @@ class ImportDatabaseCommand final : public DatabaseCommand {
   void DeclareMore(CLI::App& app) override {
     app.add_option("file", path_, "SQLite file; other programs may have it open")
         ->type_name(kFileType)
-        ->check(NotEmpty())
         ->required();
     app.add_flag("--replace", replaces_, "Replace the database if it is not empty");
     AddExamples(app, {"db import shop shop.db"});
@@ -141,7 +140,6 @@ class ExportDatabaseCommand final : public DatabaseCommand {
   void DeclareMore(CLI::App& app) override {
     app.add_option("file", path_, "SQLite file, replaced once the export is complete")
         ->type_name(kFileType)
-        ->check(NotEmpty())
         ->required();
     TakeTime(app.add_option("--ago", ago_seconds_,
                             "Export the database as it was this long ago, such as 5m"),

@@ -42,11 +42,9 @@ class QueryCommand final : public Command {
     limit_option_ = TakeNumberFrom(app.add_option("--limit", limit_, "Maximum number of rows"), 0);
     app.add_option("--map", query_.map,
                    "Your own SELECT over the table kv, which runs on each piece of a region")
-        ->check(NotEmpty())
         ->type_name("SQL");
     app.add_option("--reduce", query_.reduce,
                    "With --map: a SELECT over the table mapped, the rows of all pieces")
-        ->check(NotEmpty())
         ->type_name("SQL");
     app.add_flag("--explain", explains_, "Print the map and reduce statements, and run nothing");
     app.add_option("--read-from", read_from_,
@@ -106,7 +104,6 @@ class QueryCommand final : public Command {
     };
     app.add_option_function<std::vector<std::string>>(name, join, help)
         ->allow_extra_args(false)
-        ->check(NotEmpty())
         ->type_name("EXPR");
   }
 

@@ -15,8 +15,7 @@ namespace {
 class SqlCommand final : public Command {
  public:
   void Declare(CLI::App& app) override {
-    app.add_option("sql", sql_, "Statements to run; default: those of standard input")
-        ->check(NotEmpty());
+    app.add_option("sql", sql_, "Statements to run; default: those of standard input");
     app.add_option("--db", database_, "Database")->capture_default_str();
     app.add_flag("--csv", is_csv_, "Print rows as CSV");
     TakeTime(app.add_option("--ago", ago_seconds_,

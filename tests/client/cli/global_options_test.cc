@@ -211,7 +211,9 @@ TEST(GlobalOptionsTest, AnEmptyVariableDoesNotSelectTheDefaultCluster) {
 }
 
 TEST(GlobalOptionsTest, ALeadingZeroDoesNotMakeANumberOctal) {
-  EXPECT_THAT(testing::CliHarness().Run({"region", "show", "0777"}).err, HasSubstr("777"));
+  testing::CliHarness cli;
+  for (int i = 0; i < 11; ++i) cli.Run({"kv", "put", std::to_string(i), "v"});
+  EXPECT_THAT(cli.Run({"kv", "scan", "--limit", "010"}).err, HasSubstr("than --limit 10"));
 }
 
 TEST(GlobalOptionsTest, AnErrorDoesNotRepeatAHugeName) {
