@@ -46,7 +46,8 @@ DiskReserve::DiskReserve(env::FileSystem* files, std::string dir, uint64_t reser
                                          "Free bytes on the data disk, without the reserve")),
       capacity_gauge_(
           metrics->AddGauge("flotilla_disk_capacity_bytes", "Size of the data disk in bytes")) {
-  held_ = files_->FileSize(path_).value_or(0);
+  // Only Allocate finds out whether a file holds its space.
+  if (!files_->Remove(path_).ok()) held_ = files_->FileSize(path_).value_or(0);
   Look();
 }
 

@@ -249,11 +249,19 @@ absl::Status PosixFileSystem::Allocate(const std::string& path, uint64_t bytes) 
   const FileDescriptor fd(::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644));
   if (!fd.valid()) return LastError("create", path);
   // The system call itself: where the disk cannot do it, the library's function would write zeros.
-  if (::fallocate(fd.get(), 0, 0, static_cast<off_t>(bytes)) == 0) return absl::OkStatus();
-  const absl::Status status =
-      errno == EOPNOTSUPP || errno == ENOSYS
-          ? absl::UnimplementedError("allocate " + path + ": unsupported by the file system")
-          : LastError("allocate", path);
+  absl::Status status;
+  struct stat allocated = {};
+  if (::fallocate(fd.get(), 0, 0, static_cast<off_t>(bytes)) != 0 && errno != EOPNOTSUPP &&
+      errno != ENOSYS) {
+    status = LastError("allocate", path);
+  } else if (::fstat(fd.get(), &allocated) != 0) {
+    status = LastError("stat", path);
+  } else if (static_cast<uint64_t>(allocated.st_blocks) * S_BLKSIZE >= bytes) {
+    return absl::OkStatus();
+  } else {
+    // ZFS reports success, but only sets the size of a sparse file.
+    status = absl::UnimplementedError("allocate " + path + ": unsupported by the file system");
+  }
   ::unlink(path.c_str());
   return status;
 }

@@ -55,6 +55,14 @@ TEST_F(DiskReserveTest, SpaceIsSetAsideAndReleasedWhenItIsNeeded) {
   EXPECT_THAT(registry_->ToText(), HasSubstr("flotilla_disk_level 1"));
 }
 
+TEST_F(DiskReserveTest, TheFileOfAnEarlierStartIsNotTakenForAllocatedSpace) {
+  files_.SetCapacity(10'000);
+  ASSERT_TRUE(env::WriteFileAtomically(files_, kFile, std::string(750, 'x')).ok());
+  Open();
+  EXPECT_EQ(files_.FileSize(kFile).value(), 750);
+  EXPECT_NE(env::ReadFile(files_, kFile, 1000).value_or(""), std::string(750, 'x'));
+}
+
 TEST_F(DiskReserveTest, LevelsAreLeftAboveWhereTheyAreEntered) {
   Open();
   ASSERT_EQ(LookWith(0), DiskLevel::kFull);
