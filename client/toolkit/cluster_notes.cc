@@ -221,7 +221,7 @@ std::vector<std::string> DescribeSharedLocations(const ClusterState& state) {
     if (regions == 0) continue;
     notes.push_back(
         fmt::format("all replicas of {} share one {} ({}), so its failure stops them: run stores "
-                    "in others, and list the label in schedule.location-labels",
+                    "in others, and if schedule.location-labels is set, list the label in it",
                     Counted(regions, "region"), label, fmt::join(places, ", ")));
   }
   return notes;

@@ -163,12 +163,34 @@ void DirectiveSource::FollowTime() {
   Refresh();
 }
 
+void DirectiveSource::FollowStores(const Cluster& cluster) {
+  std::vector<std::string> locations;
+  cluster.WithView([&locations](const ClusterView& view) {
+    for (const char* const label : {"zone", "rack", "host"}) {
+      std::string_view first;
+      for (const auto& [id, store] : view.stores) {
+        const std::string_view value = store.IsTombstone() ? "" : store.Label(label);
+        if (first.empty()) first = value;
+        if (value.empty() || value == first) continue;
+        locations.emplace_back(label);
+        break;
+      }
+    }
+  });
+  {
+    MutexLock lock(mutex_);
+    if (std::exchange(locations_, locations) == locations) return;
+  }
+  Refresh();
+}
+
 void DirectiveSource::Refresh() {
   const MetaReader reader = store_->reader();
   MutexLock lock(mutex_);
   OptionTexts texts = MustRead(ReadOptionTexts(reader));
   AddTemporary(texts);
   ScheduleConfig config = Effective(config_, std::move(texts));
+  if (config.replica.location_labels.empty()) config.replica.location_labels = locations_;
   const RuleList rules = RulesWith(config, MustRead(reader.PlacementRules()));
   RuleGroups groups;
   for (const meta::v1::RuleGroup& group : MustRead(reader.RuleGroups())) {

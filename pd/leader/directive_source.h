@@ -14,6 +14,7 @@
 #include "absl/container/btree_set.h"
 #include "common/base/mutex.h"
 #include "common/env/clock.h"
+#include "pd/cluster/cluster.h"
 #include "pd/meta/meta_store.h"
 #include "pd/schedule/directives.h"
 
@@ -47,6 +48,9 @@ class DirectiveSource {
   void Refresh();
   // Refreshes if a temporary option or label has ended since.
   void FollowTime();
+  // Refreshes if the stores now differ in other labels for locations. These apply unless
+  // `schedule.location-labels` is set.
+  void FollowStores(const Cluster& cluster);
 
  private:
   // Adds the unexpired temporary options to `texts`, and notes when the first of them expires.
@@ -67,6 +71,7 @@ class DirectiveSource {
   // The keyspaces that have a layout of their own.
   absl::btree_map<KeyspaceId, KeyspaceLayout> keyspaces_ ABSL_GUARDED_BY(mutex_);
   absl::btree_set<uint32_t> switched_ ABSL_GUARDED_BY(mutex_);
+  std::vector<std::string> locations_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace flotilla::pd

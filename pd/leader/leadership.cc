@@ -154,6 +154,7 @@ bool Leadership::RunOnce() {
     // A leader without a lease may be deposed already: it must not schedule anything.
     if (StillLeads(*state_)) {
       state_->directive_source.FollowTime();
+      state_->directive_source.FollowStores(state_->cluster);
       state_->cluster.JudgeHealth(members_.judge());
       MaybeReleaseTimestamps();
       state_->coordinator->Tick();

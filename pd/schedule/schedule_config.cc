@@ -25,7 +25,9 @@ void AddPlacementOptions(config::OptionSet& options, ScheduleConfig& config) {
       config::ForUsers(
           {"schedule.location-labels",
            "Store labels that describe locations, from the widest to the narrowest, such as "
-           "zone, rack, host. Replicas are spread over them."}));
+           "zone, rack, host. Replicas are spread over them. Without any, those of these three "
+           "apply "
+           "in which the stores differ."}));
   options.Add(
       &config.replica.partners,
       {"schedule.store-partners",
