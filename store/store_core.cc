@@ -185,7 +185,8 @@ Entrance::Parts StoreCore::PartsOfEntrance(const StoreCoreOptions& options) {
           .users = &apis_.users,
           .health = [this] { return apis_.kv.NextHealthFeedback(); },
           .max_entry_bytes = options.kv.max_entry_bytes,
-          .slow_after = options.host.slow_after};
+          .slow_after = options.host.slow_after,
+          .audit = &audit_};
 }
 
 std::vector<const metrics::Histogram*> StoreCore::LatenciesOfClients() {
@@ -220,10 +221,12 @@ StoreCore::~StoreCore() { StopGroups(); }
 void StoreCore::CutWaitsShort() {
   txns_.feeds().CutWaitsShort();
   tenants_.Stop(absl::OkStatus());
+  audit_.Stop();
 }
 
 void StoreCore::StopGroups() {
   tenants_.Stop(absl::UnavailableError("the store is stopping"));
+  audit_.Stop();
   writes_.queue.Stop();
   apis_.imports->Stop();
   reads_.Stop();

@@ -50,6 +50,7 @@
 #include "store/quorum_loss/survivors_api.h"
 #include "store/region/disk_room.h"
 #include "store/request/read_pool.h"
+#include "store/service/audit_gate.h"
 #include "store/service/entrance.h"
 #include "store/service/user_guard.h"
 #include "store/snapshot/service.h"
@@ -256,6 +257,7 @@ class StoreCore {
   InstructionHandler instructions_;
   Transactions txns_;
   Apis apis_;
+  AuditGate audit_{{deps_.pd, &reader_, &cluster_version_, deps_.clock}};
   Entrance entrance_;
 };
 

@@ -7,8 +7,10 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "absl/strings/strip.h"
 #include "common/base/bytes.h"
 #include "common/base/log.h"
 #include "pd/meta/meta_commands.h"
@@ -26,6 +28,17 @@ std::string Cut(std::string_view text) {
   // Not within a character of UTF-8: messages take only whole ones.
   while (end > 0 && (static_cast<unsigned char>(text[end]) & 0xc0) == 0x80) --end;
   return absl::StrCat(ToAbsl(text.substr(0, end)), "...");
+}
+
+// A store does not know a keyspace's name yet when it serves the first request for it.
+void NameKeyspace(const MetaReader& reader, audit::v1::Entry& entry) {
+  absl::string_view subject = entry.subject();
+  uint32_t id = 0;
+  if (!absl::ConsumePrefix(&subject, "keyspace with id ") || !absl::SimpleAtoi(subject, &id))
+    return;
+  if (const auto keyspace = MustRead(reader.Keyspace(id))) {
+    entry.set_subject("keyspace " + keyspace->name());
+  }
 }
 
 }  // namespace
@@ -120,7 +133,8 @@ void RecordAudit(MetaStore* store, const LeaderState& state, audit::v1::Entry en
 
 void RecordActivity(MetaStore* store, const LeaderState& state, meta::v1::RecordActivity activity,
                     rpc::Done done) {
-  for (const audit::v1::Entry& entry : activity.entries()) {
+  for (audit::v1::Entry& entry : *activity.mutable_entries()) {
+    NameKeyspace(store->reader(), entry);
     if (entry.trail() == audit::v1::EVENTS) LOG_INFO("audit: {}", Cut(AuditText(entry)));
   }
   if (activity.entries().empty()) return std::move(done)(absl::OkStatus());

@@ -28,17 +28,6 @@ std::string KeyspaceLabel(const MetaReader& reader, uint32_t id) {
   return keyspace.has_value() ? keyspace->name() : kOtherNames;
 }
 
-// A store does not know a keyspace's name yet when it serves the first request for it.
-void NameKeyspace(const MetaReader& reader, audit::v1::Entry& entry) {
-  absl::string_view subject = entry.subject();
-  uint32_t id = 0;
-  if (!absl::ConsumePrefix(&subject, "keyspace with id ") || !absl::SimpleAtoi(subject, &id))
-    return;
-  if (const auto keyspace = MustRead(reader.Keyspace(id))) {
-    entry.set_subject("keyspace " + keyspace->name());
-  }
-}
-
 audit::v1::Entry DescribeQuotaChange(const pdpb::RequestHeader& caller,
                                      const usage::v1::Quota& before,
                                      const usage::v1::Quota& change) {
@@ -209,7 +198,6 @@ void UsageApi::Report(const usage::v1::ReportRequest& request, usage::v1::Report
   Enter(request, response);
   meta::v1::RecordActivity activity;
   *activity.mutable_entries() = request.entries();
-  for (audit::v1::Entry& entry : *activity.mutable_entries()) NameKeyspace(store_->reader(), entry);
   RecordActivity(store_, *state, std::move(activity), std::move(done));
 }
 

@@ -308,7 +308,8 @@ void PdService::BindOthers(rpc::MethodBinder& binder) {
   binder.Bind({"flotilla.liveness.v1.Liveness/Ping", kStores}, &ClusterApi::Ping, &cluster_);
   binder.Bind({"flotilla.audit.v1.AuditLog/GetEntries", kAdmins}, &AuditApi::GetEntries,
               &teams_.audit);
-  binder.Bind({"flotilla.audit.v1.AuditLog/Append", kPdMembers}, &AuditApi::Append, &teams_.audit);
+  binder.Bind({"flotilla.audit.v1.AuditLog/Append", kPdMembers | kStores}, &AuditApi::Append,
+              &teams_.audit);
   binder.Bind({"flotilla.auth.v1.Auth/Get", kAdmins | kPdMembers | kUsers}, &AuthApi::Get,
               &teams_.auth);
   binder.Bind({"flotilla.auth.v1.Auth/CheckCall", kAllRoles | kUsers}, &AuthApi::CheckCall,

@@ -8,8 +8,10 @@
 #include "common/backup/fence.h"
 #include "common/base/request_sources.h"
 #include "common/errors/errors.h"
+#include "common/errors/region_error.h"
 #include "common/rpc/caller_check.h"
 #include "store/request/local_reader.h"
+#include "store/service/audit_gate.h"
 #include "store/service/batch_stream.h"
 #include "store/service/unsupported.h"
 #include "store/service/user_guard.h"
@@ -194,12 +196,36 @@ void Entrance::Start(Responder done, const absl::Status& refusal) const {
     return call.method->Refuse(refusal, call.response, std::move(done));
   if (IsLimited(call) && parts_.users->TakeOver(done)) return;
   if (call.charge.account == nullptr || parts_.tenants->TryEnter(call.charge)) [[likely]]
-    return call.method->Handle(std::move(done));
+    return Run(std::move(done));
   auto proceed = [this, &call, done = std::move(done)](const absl::Status& turn) mutable {
     EndStage(&call.ticket, Ticket::kRate, parts_.clock->Now());
-    turn.ok() ? call.method->Handle(std::move(done)) : Start(std::move(done), turn);
+    turn.ok() ? Run(std::move(done)) : Start(std::move(done), turn);
   };
   parts_.tenants->Wait(call.charge, LocalReader::TimeOf(ContextOf(call)), std::move(proceed));
+}
+
+void Entrance::Run(Responder done) const {
+  Call& call = done.call();
+  if (!call.charge.demand.destroys || parts_.audit == nullptr || !parts_.audit->is_available())
+      [[likely]] {
+    return call.method->Handle(std::move(done));
+  }
+  call.charge.is_audited = false;
+  AuditedRequest entries(parts_.tenants, parts_.codec, *call.charge.account, call.address());
+  call.method->Audit(*call.request, entries);
+  audit::v1::Entry event = entries.TakeEvent();
+  if (event.changes().empty()) return call.method->Handle(std::move(done));
+  const kvrpcpb::Context* const region =
+      call.method->facts().is_for_store ? nullptr : &ContextOf(call);
+  auto proceed = [this, &call, done = std::move(done)](absl::Status status) mutable {
+    // The client has given up, and must not find its keys deleted later.
+    if (status.ok() &&
+        parts_.clock->Now() > call.charge.came + LocalReader::TimeOf(ContextOf(call))) {
+      status = errors::ServerIsBusy("PD's audit log has recorded this request too late", 0);
+    }
+    status.ok() ? call.method->Handle(std::move(done)) : Start(std::move(done), status);
+  };
+  parts_.audit->Record(region, std::move(event), std::move(proceed));
 }
 
 void Entrance::OnAnswered(const Call& call) const {

@@ -17,6 +17,7 @@
 
 namespace flotilla::store {
 
+class AuditGate;
 class UserGuard;
 
 class Entrance {
@@ -37,6 +38,8 @@ class Entrance {
     uint64_t max_entry_bytes = 0;
     // Requests that took so long are logged; 0: none.
     env::Duration slow_after = {};
+    // Null: destructive requests are audited like all others, after their answer.
+    AuditGate* audit = nullptr;
   };
 
   explicit Entrance(Parts parts);
@@ -52,7 +55,8 @@ class Entrance {
   // 2. Checks the caller's grants, and finds the demand, the account and the flow. `recent` caches
   // the account of the same caller's previous request.
   absl::Status Examine(Call& call, std::shared_ptr<Account>& recent) const;
-  // 3. Applies the keyspace's quota and runs the handler, or answers with the `refusal`.
+  // 3. Applies the keyspace's quota, audits a destructive request, and runs the handler. Or it
+  // answers with the `refusal`.
   void Start(Responder done, const absl::Status& refusal) const;
   // 4. Screens and audits the response, on the thread that has made it.
   void OnAnswered(const Call& call) const;
@@ -61,6 +65,7 @@ class Entrance {
                                   env::Instant now);
 
  private:
+  void Run(Responder done) const;
   std::string DescribeSlow(Call& call, env::Instant now) const;
   void AddMetrics(metrics::Samples& samples) const;
 

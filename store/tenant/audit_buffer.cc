@@ -35,12 +35,12 @@ void AuditBuffer::Add(audit::v1::Entry entry) {
   }
 }
 
-void AuditBuffer::Peek(Entries& entries) {
+void AuditBuffer::Peek(Entries& entries, size_t max_bytes) {
   MutexLock lock(mutex_);
   open_.clear();
   size_t bytes = 0;
   for (const Kept& kept : entries_) {
-    if (bytes >= kMaxReportBytes) break;
+    if (bytes >= max_bytes) break;
     bytes += kept.bytes;
     *entries.Add() = kept.entry;
   }

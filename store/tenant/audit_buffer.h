@@ -31,7 +31,7 @@ class AuditBuffer {
 
   void Add(audit::v1::Entry entry);
   // Copies the oldest entries, for one report. They stay until Confirm.
-  void Peek(Entries& entries);
+  void Peek(Entries& entries, size_t max_bytes = kMaxReportBytes);
   void Confirm(int count);
 
  private:

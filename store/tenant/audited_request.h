@@ -6,6 +6,7 @@
 
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "store/format/key_codec.h"
 #include "store/tenant/tenants.h"
@@ -32,6 +33,8 @@ class AuditedRequest {
     AddEvent("delete from", name, TextOf(range.start_key()) + " up to " + EndText(range.end_key()));
   }
   const KeyCodec& codec() const { return *codec_; }
+  // What Destroy and DestroyRange have worded, for a caller that records it itself.
+  audit::v1::Entry TakeEvent() { return std::exchange(event_, {}); }
 
  private:
   void AddEvent(const char* action, std::string_view name, std::string text);

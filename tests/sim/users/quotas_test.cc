@@ -198,6 +198,19 @@ TEST_F(QuotasTest, ReplacingValuesSpendsNoSize) {
   EXPECT_NEAR(Usage().keyspaces(0).size().keys(), 300, 0);
 }
 
+TEST_F(QuotasTest, ARangeDeletionIsInTheAuditLogBeforeItTakesEffect) {
+  Write("a", 1);
+  Stop();
+  cluster_->pd().front()->Kill();
+  EXPECT_FALSE(DeleteAll().ok());
+  cluster_->StartPd(*cluster_->pd().front());
+  RunFor(seconds(15));
+  ASSERT_TRUE(DeleteAll().ok());
+  for (const auto& store : cluster_->stores()) Kill(*store);
+  EXPECT_THAT(AuditLog(), HasSubstr("delete from keyspace own: raw keys"));
+  for (const auto& store : cluster_->stores()) Restart(*store);
+}
+
 TEST_F(QuotasTest, TheAuditLogHasRefusalsDeletionsAndAuditedWrites) {
   Write("before", 1);
   Stop();
