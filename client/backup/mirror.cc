@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "client/backup/archive.h"
+#include "client/backup/promotion.h"
 #include "client/backup/restore_fences.h"
 #include "client/backup/set_mirror.h"
 #include "client/backup/settings_mirror.h"
@@ -18,8 +19,8 @@
 #include "client/toolkit/table.h"
 #include "client/toolkit/time_text.h"
 #include "common/backup/fence.h"
+#include "common/backup/replaced.h"
 #include "common/base/bytes.h"
-#include "common/base/checksum.h"
 #include "common/base/feed_name.h"
 
 namespace flotilla::backup {
@@ -30,23 +31,6 @@ constexpr env::Duration kMirrorTick = std::chrono::milliseconds(50);
 
 std::string BarrierOfMirror(uint64_t target_id, const Scope& scope) {
   return BarrierOfFeed(std::string(kMirrorFeedPrefix) + NameOfMirror(target_id, scope));
-}
-
-// Its name is empty if the target has no such mirror.
-TaskOr<v1::Mirror> LoadMirror(Cluster& target, const std::string& name) {
-  CO_ASSIGN_OR_RETURN(const v1::Jobs jobs, co_await target.GetJobs());
-  const auto found = std::ranges::find(jobs.mirrors(), name, &v1::Mirror::name);
-  co_return found == jobs.mirrors().end() ? v1::Mirror() : *found;
-}
-
-// Without a phase.
-TaskOr<v1::Fence> NewWriter(Cluster& target, const std::string& name) {
-  v1::Fence fence;
-  fence.set_backup_id(name);
-  fence.set_restore_id(Xxh3(name));
-  CO_ASSIGN_OR_RETURN(const uint64_t now, co_await target.NewTimestamp());
-  fence.set_writer(now);
-  co_return fence;
 }
 
 class Mirrorer {
@@ -73,12 +57,6 @@ class Mirrorer {
     }
     if (absl::IsCancelled(status) && is_target_there_ && !sets_.empty())
       (co_await Save()).IgnoreError();
-    if (absl::IsCancelled(status) || IsOutage(status)) co_return status;
-    // After a promotion, the source need not keep changes, nor show a lag.
-    const absl::StatusOr<v1::Mirror> last = co_await LoadMirror(target_, record_.name());
-    if (last.ok() && last->is_promoted()) {
-      (co_await ForgetInSource(source_, target_.id(), options_.scope)).IgnoreError();
-    }
     co_return status;
   }
 
@@ -86,6 +64,7 @@ class Mirrorer {
   StatusTask TakeOver() {
     const std::string name = NameOfMirror(source_.id(), options_.scope);
     CO_ASSIGN_OR_RETURN(record_, co_await LoadMirror(target_, name));
+    if (record_.is_promoted() && options_.replaces) CO_RETURN_IF_ERROR(co_await DropIfReplaced());
     CO_ASSIGN_OR_RETURN(listed_at_, co_await source_.NewTimestamp());
     CO_ASSIGN_OR_RETURN(parts_.fence, co_await NewWriter(target_, name));
     if (record_.name().empty()) {
@@ -108,6 +87,8 @@ class Mirrorer {
     }
     settings_at_ = record_.position();
     record_.set_name(name);
+    record_.mutable_source_addresses()->Assign(options_.source_addresses.begin(),
+                                               options_.source_addresses.end());
     record_.set_writer(parts_.fence.writer());
     CO_RETURN_IF_ERROR(co_await SaveRecord());
     const absl::Status held = co_await HoldBackGc();
@@ -117,6 +98,16 @@ class Mirrorer {
         fmt::format("the mirror has lost changes; copy the keys anew with --replace, or end it "
                     "with --forget: {}",
                     FromAbsl(held.message())));
+  }
+
+  // A promotion counts no more once the source has replaced the target in turn. With --forget, the
+  // target would take writes until the new mirror has fenced it.
+  StatusTask DropIfReplaced() {
+    CO_ASSIGN_OR_RETURN(const bool is_closed, co_await IsClosedSource(target_, record_.name()));
+    if (!is_closed) co_return absl::OkStatus();
+    v1::JobsChange change;
+    change.set_delete_mirror(std::exchange(record_, {}).name());
+    co_return co_await target_.ChangeJobs(change);
   }
 
   // A new mirror writes nothing before it knows that no keys of the target are in its way.
@@ -355,37 +346,6 @@ class Mirrorer {
   std::set<std::string> gone_;
 };
 
-// Returns the number of regions that stay fenced because they are not completely copied. None: no
-// region was fenced.
-TaskOr<std::optional<size_t>> LiftStandby(Cluster& target, const std::string& name,
-                                          bool lifts_all) {
-  CO_ASSIGN_OR_RETURN(std::optional<v1::Fence> wanted, co_await NewWriter(target, name));
-  CO_ASSIGN_OR_RETURN(const std::vector<Fenced> all, co_await ListFenced(target));
-  const auto standby = std::ranges::find(all, wanted->restore_id(),
-                                         [](const Fenced& one) { return one.fence.restore_id(); });
-  if (standby == all.end()) co_return std::optional<size_t>();
-  std::map<v1::Fence::Phase, std::vector<KeyRange>> phases;
-  const ClusterKeys::OnPiece<v1::FenceResponse> note = [&](auto& piece) -> StatusTask {
-    phases[piece.response.fence().phase()].push_back(piece.range);
-    co_return absl::OkStatus();
-  };
-  const ClusterKeys regions = target.OpenRegions();
-  const std::optional<v1::Fence> no_change;
-  CO_RETURN_IF_ERROR(
-      co_await regions.ChangeFences(standby->regions, no_change, v1::Fence::NONE, note));
-  const size_t kept = lifts_all ? 0 : std::exchange(phases[v1::Fence::COPYING], {}).size();
-  // The first step shuts the mirror out, and the second waits for its last transaction.
-  for (const bool lifts : {false, false, true}) {
-    for (const v1::Fence::Phase phase : {v1::Fence::COPYING, v1::Fence::STANDBY}) {
-      std::ranges::sort(phases[phase], {}, &KeyRange::start);
-      wanted->set_phase(lifts ? v1::Fence::NONE : phase);
-      CO_RETURN_IF_ERROR(co_await regions.ChangeFences(phases[phase], wanted, phase));
-    }
-  }
-  if (kept == 0) CO_RETURN_IF_ERROR(co_await AwaitLifted(target, *wanted));
-  co_return std::optional(kept);
-}
-
 }  // namespace
 
 StatusTask RunMirror(Cluster& source, Cluster& target, const MirrorOptions& options,
@@ -448,6 +408,12 @@ TaskOr<std::vector<std::string>> FindMirrors(Cluster& target, std::optional<uint
 
 TaskOr<v1::Mirror> Promote(Cluster& target, const std::string& name) {
   CO_ASSIGN_OR_RETURN(const v1::Mirror before, co_await LoadMirror(target, name));
+  CO_ASSIGN_OR_RETURN(const bool is_closed, co_await IsClosedSource(target, name));
+  if (is_closed && (before.name().empty() || before.is_promoted())) {
+    co_return absl::FailedPreconditionError(
+        fmt::format("cluster {} was replaced by cluster {}, and lacks its commits; {}", target.id(),
+                    toolkit::PartnerText(name), kRemedyOfReplaced));
+  }
   CO_RETURN_IF_ERROR(co_await AwaitRights(target));
   v1::JobsChange change;
   change.set_promote_mirror(name);
@@ -469,6 +435,8 @@ TaskOr<v1::Mirror> Promote(Cluster& target, const std::string& name) {
 }
 
 StatusTask ForgetInTarget(Cluster& target, const std::string& name) {
+  CO_ASSIGN_OR_RETURN(const bool is_closed, co_await IsClosedSource(target, name));
+  if (is_closed) CO_RETURN_IF_ERROR(co_await TakeBack(target, name));
   v1::JobsChange change;
   change.set_delete_mirror(name);
   const absl::Status deleted = co_await target.ChangeJobs(change);

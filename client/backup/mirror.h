@@ -19,6 +19,8 @@ struct MirrorOptions {
   bool replaces = false;
   // Several commits of the source become one of the target, up to this size.
   size_t batch_bytes = 2 << 20;
+  // The target remembers them, so that a promotion can reach the source.
+  std::vector<std::string> source_addresses;
 };
 
 struct MirrorState {
@@ -50,7 +52,7 @@ TaskOr<std::vector<std::string>> FindMirrors(Cluster& target, std::optional<uint
 
 // Shuts the mirror out and lets all clients write, without the source. It returns the mirror as it
 // was saved last. FailedPrecondition: some keys were not completely copied; only these stay fenced.
-// AlreadyExists: an earlier call has done it all.
+// AlreadyExists: an earlier call has done it all. CloseSource (promotion.h) should follow.
 TaskOr<v1::Mirror> Promote(Cluster& target, const std::string& name);
 // The same for all keys, and then the target forgets the mirror. NotFound: it has none.
 StatusTask ForgetInTarget(Cluster& target, const std::string& name);

@@ -6,6 +6,7 @@
 
 #include "client/backup/archive.h"
 #include "common/backup/fence.h"
+#include "common/backup/replaced.h"
 
 namespace flotilla::backup {
 namespace {
@@ -83,6 +84,11 @@ StatusTask RestoreFences::Change(Target& target, std::vector<KeyRange> ranges,
 }
 
 absl::Status RestoreFences::Note(Target& target, const KeyRange& region, const Fence& fence) {
+  if (IsReplaced(fence)) {
+    return absl::FailedPreconditionError(fmt::format("cluster {} has taken the {} over; {}",
+                                                     fence.backup_id(), NameOf(target.set),
+                                                     kRemedyOfReplaced));
+  }
   if (IsOfMirror(fence.phase())) {
     return absl::FailedPreconditionError(
         fmt::format("the {} are a standby of cluster {}; `flotilla mirror promote` ends that",

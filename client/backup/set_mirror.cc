@@ -5,9 +5,9 @@
 #include <algorithm>
 
 #include "client/backup/archive.h"
+#include "client/backup/promotion.h"
 #include "common/backup/fence.h"
 #include "common/base/bytes.h"
-#include "common/errors/errors.h"
 
 namespace flotilla::backup {
 namespace {
@@ -155,15 +155,7 @@ StatusTask SetMirror::SetFences(Fence::Phase phase) {
     CO_ASSIGN_OR_RETURN(const uint64_t after_copy, co_await parts_.target->NewTimestamp());
     wanted->set_cleared_ts(after_copy);
   }
-  // PD may merge a region with its neighbour between the split and the fence.
-  constexpr int kAttempts = 3;
-  absl::Status fenced;
-  for (int attempt = 0; attempt < kAttempts; ++attempt) {
-    CO_RETURN_IF_ERROR(co_await parts_.target->Isolate(*keys_, ranges_));
-    fenced = co_await keys_->ChangeFences(ranges_, wanted, phase);
-    if (!errors::Is(fenced, errors::kInvalidFence)) break;
-  }
-  CO_RETURN_IF_ERROR(fenced);
+  CO_RETURN_IF_ERROR(co_await FenceAlone(*parts_.target, *keys_, ranges_, wanted));
   // The repetition waits for the transactions of earlier writers.
   co_return co_await keys_->ChangeFences(ranges_, wanted, phase);
 }

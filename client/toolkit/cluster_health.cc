@@ -14,6 +14,7 @@
 #include "client/toolkit/feed_text.h"
 #include "client/toolkit/table.h"
 #include "common/backup/fence.h"
+#include "common/backup/replaced.h"
 #include "common/base/bytes.h"
 #include "common/pdclient/majority.h"
 
@@ -232,7 +233,11 @@ void FindFences(const ClusterState& state, std::vector<Problem>& problems) {
         "closed to clients by the restore of backup {}: if that has stopped, run it again, or "
         "`flotilla restore --cancel`",
         ToText(fence.backup_id()));
-    if (is_standby) {
+    if (backup::IsReplaced(fence)) {
+      kind = Kind::kStandbyFence;
+      what = fmt::format("closed to writes since the promotion of cluster {}: {}",
+                         PartnerText(fence.backup_id()), backup::kRemedyOfReplaced);
+    } else if (is_standby) {
       const bool is_complete = fence.phase() == backup::v1::Fence::STANDBY;
       kind = is_complete ? Kind::kStandbyFence : Kind::kIncompleteCopy;
       what = fmt::format("still closed by the ended mirror from cluster {}: {}",

@@ -3,6 +3,7 @@
 #include <memory>
 
 #include "common/backup/fence.h"
+#include "common/backup/replaced.h"
 #include "common/base/coding.h"
 #include "common/errors/errors.h"
 #include "store/format/command.h"
@@ -67,6 +68,13 @@ absl::StatusOr<bool> CheckFenceChange(const backup::v1::Fence& present,
   const Fence& wanted = request.wanted();
   const Fence::Phase from = present.phase();
   if (from != Fence::NONE && present.restore_id() != wanted.restore_id()) {
+    if (backup::IsReplaced(present)) {
+      // The way back may cover other keyspaces than the promoted mirror, and so have another name.
+      if (backup::IsOfMirror(wanted.phase()) && !request.is_for_region())
+        return wanted.writer() != 0;
+      return errors::kFenced.Status("cluster ", present.backup_id(), " has taken the keys over; ",
+                                    backup::kRemedyOfReplaced);
+    }
     if (backup::IsOfMirror(from)) {
       return errors::kFenced.Status("the keys are a standby of cluster ", present.backup_id(),
                                     "; `flotilla mirror promote` ends that");

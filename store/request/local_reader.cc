@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/backup/fence.h"
+#include "common/backup/replaced.h"
 #include "common/base/status_macros.h"
 #include "common/errors/errors.h"
 #include "common/errors/region_error.h"
@@ -40,6 +41,11 @@ absl::Status CheckFence(const Region& region, const std::string& source, Access 
   if (source.starts_with(backup::kMirrorSource)) {
     return errors::kMirrorEnded.Status("region ", region.id().value(),
                                        " is no longer this process's standby");
+  }
+  if (backup::IsReplaced(fence) && access == Access::kWrite) {
+    return errors::kStandby.Status("cluster ", fence.backup_id(),
+                                   " was promoted, and takes the writes of these keys now; ",
+                                   backup::kRemedyOfReplaced);
   }
   if (is_mirrored && access == Access::kWrite) {
     return errors::kStandby.Status("these keys are a standby of cluster ", fence.backup_id(),

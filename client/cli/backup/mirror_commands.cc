@@ -12,6 +12,8 @@
 
 #include "absl/strings/str_split.h"
 #include "client/backup/mirror.h"
+#include "client/backup/promotion.h"
+#include "client/backup/set_mirror.h"
 #include "client/cli/backup/archive_command.h"
 #include "client/cli/option_values.h"
 #include "client/toolkit/feed_text.h"
@@ -26,6 +28,19 @@ namespace {
 
 std::vector<std::string> NeverMirrored() {
   return backup::PartsWith(&backup::ClusterPart::mirror, backup::Fate::kLeftOut);
+}
+
+// Says what CloseSource has done to the source of the mirror `name`.
+std::string ClosingText(const std::string& name, const absl::StatusOr<bool>& closed) {
+  const std::string source = "the old source, cluster " + toolkit::PartnerText(name);
+  if (closed.ok()) {
+    return source + (*closed ? ", refuses writes now"
+                             : ", is left as it is, because it has taken its keys over again");
+  }
+  return fmt::format(
+      "{}, may still take writes; keep the applications away from it, and repeat `flotilla mirror "
+      "promote` when an admin can reach it: {}",
+      source, FromAbsl(closed.status().message()));
 }
 
 // The options that name the target of a mirror.
@@ -95,6 +110,7 @@ class MirrorCommand final : public TargetCommand {
     const std::unique_ptr<Session> session = OpenTarget(context);
     backup::ThreadRuntime runtime = RuntimeOf(context, /*threads=*/2);
     options_.scope = ScopeOf(context);
+    options_.source_addresses = context.client_options.pd_addresses;
     absl::StatusOr<backup::Cluster> source = Connect(context, runtime);
     if (!forgets_) RETURN_IF_ERROR(source.status());
     ASSIGN_OR_RETURN(backup::Cluster target,
@@ -122,6 +138,7 @@ class MirrorCommand final : public TargetCommand {
         return absl::CancelledError("interrupted; the same command continues the mirror");
       });
     }
+    if (!is_ended && !absl::IsCancelled(status)) CloseIfPromoted(context, runtime, *source, target);
     if (!is_ended) return status;
     if (once_ && !last.troubles.empty()) {
       return absl::FailedPreconditionError(
@@ -131,6 +148,26 @@ class MirrorCommand final : public TargetCommand {
     result.json["left_out"] = last.left_out;
     AddNotCarried(NeverMirrored(), result);
     return result;
+  }
+
+  // A source that was lost may come back, so a mirror that runs as a service waits for it.
+  void CloseIfPromoted(CommandContext& context, backup::ThreadRuntime& runtime,
+                       backup::Cluster& source, backup::Cluster& target) const {
+    const std::string name = backup::NameOfMirror(source.id(), options_.scope);
+    const backup::Tick tick = [&] {
+      return context.processes.Pause({}) ? absl::CancelledError("interrupted") : absl::OkStatus();
+    };
+    do {
+      // The mirror may be forgotten meanwhile. A record without addresses may be left from a drill
+      // of a release whose promotions spared the source.
+      const auto mirror = runtime.Run(backup::LoadMirror(target, name), tick);
+      if (!mirror.ok() || !mirror->is_promoted() || mirror->source_addresses().empty()) return;
+      const auto closed = runtime.Run(backup::CloseSource(source, target.id(), *mirror), tick);
+      if (once_ || !backup::IsOutage(closed.status()))
+        return runtime.Notify(ClosingText(name, closed));
+      runtime.Notify(
+          "the target was promoted; waiting for the old source, to make it refuse writes");
+    } while (runtime.Run(runtime.Sleep(std::chrono::seconds(1)), tick).ok());
   }
 
   absl::StatusOr<Result> Forget(backup::ThreadRuntime& runtime,
@@ -218,9 +255,22 @@ class PromoteCommand final : public TargetCommand {
     ASSIGN_OR_RETURN(
         const std::vector<std::string> names,
         runtime.Run(backup::FindMirrors(target, source_id_, ScopeOf(context).keyspace)));
+    // A source that does not answer must not hold any promotion up.
+    std::vector<absl::StatusOr<backup::v1::Mirror>> mirrors;
+    mirrors.reserve(names.size());
+    for (const std::string& name : names)
+      mirrors.push_back(runtime.Run(backup::Promote(target, name)));
     Result result{{{"promoted", Json::array()}}, ""};
-    for (const std::string& name : names) {
-      const absl::StatusOr<backup::v1::Mirror> mirror = runtime.Run(backup::Promote(target, name));
+    for (size_t i = 0; i < names.size(); ++i) {
+      const std::string& name = names[i];
+      const absl::StatusOr<backup::v1::Mirror>& mirror = mirrors[i];
+      // A call that has failed may have promoted some keys, or have found all promoted.
+      const auto record = mirror.ok() ? mirror : runtime.Run(backup::LoadMirror(target, name));
+      absl::StatusOr<bool> closed = false;
+      if (record.ok() && record->is_promoted()) {
+        closed = Close(context, target.id(), *record);
+        if (!mirror.ok() || !closed.ok()) runtime.Notify(ClosingText(name, closed));
+      }
       if (names.size() == 1) RETURN_IF_ERROR(mirror.status());
       if (!mirror.ok()) {
         result.json["failed"].push_back(
@@ -233,6 +283,7 @@ class PromoteCommand final : public TargetCommand {
       const std::vector<std::string> troubles = ExceptionsOf(*mirror);
       result.json["promoted"].push_back({{"source", name},
                                          {"revision", std::to_string(mirror->position())},
+                                         {"source_refuses_writes", closed.value_or(false)},
                                          {"troubles", troubles},
                                          {"left_out", toolkit::LeftOutBy(*mirror)}});
       result.text +=
@@ -240,6 +291,7 @@ class PromoteCommand final : public TargetCommand {
                       target.id(), troubles.empty() ? "all" : "the", toolkit::PartnerText(name),
                       toolkit::TimestampText(mirror->position()));
       for (const std::string& trouble : troubles) result.text += fmt::format("but {}\n", trouble);
+      if (closed.ok()) result.text += ClosingText(name, closed) + "\n";
       if (mirror->is_copying() || !mirror->troubles().empty()) {
         result.code = context.console.Explain(
             absl::FailedPreconditionError("the standby lacks some of what its mirror covers"));
@@ -249,6 +301,32 @@ class PromoteCommand final : public TargetCommand {
     }
     AddNotCarried(NeverMirrored(), result);
     return result;
+  }
+
+  // It looks for the source at the mirror's addresses, and at --pd unless that is the standby.
+  absl::StatusOr<bool> Close(const CommandContext& context, uint64_t target_id,
+                             const backup::v1::Mirror& promoted) const {
+    constexpr std::chrono::milliseconds kConnectTimeout{3000};
+    client::ClientOptions options = context.client_options;
+    options.connect_timeout = std::min(options.connect_timeout, kConnectTimeout);
+    std::vector<std::vector<std::string>> places;
+    places.emplace_back(promoted.source_addresses().begin(), promoted.source_addresses().end());
+    if (!to_.empty() && places[0] != options.pd_addresses) places.push_back(options.pd_addresses);
+    absl::Status failure;
+    for (const std::vector<std::string>& addresses : places) {
+      if (addresses.empty()) continue;
+      options.pd_addresses = addresses;
+      const std::unique_ptr<Session> session = context.open_session(options);
+      backup::ThreadRuntime runtime = RuntimeOf(context, /*threads=*/0);
+      absl::StatusOr<backup::Cluster> source = Connect(*session, runtime, options.api_version);
+      absl::StatusOr<bool> closed =
+          source.ok() ? runtime.Run(backup::CloseSource(*source, target_id, promoted))
+                      : source.status();
+      if (closed.ok()) return closed;
+      failure.Update(closed.status());
+    }
+    failure.Update(absl::NotFoundError("name it with --pd, and the standby with --to"));
+    return failure;
   }
 
   // The keys for which the mirror's position does not hold, in sentences.
@@ -275,8 +353,8 @@ class PromoteCommand final : public TargetCommand {
 void DeclareMirrorCommands(CommandTree& tree) {
   CLI::App& mirror = tree.Add<MirrorCommand>(tree.root(), "mirror",
                                              "Keep a standby cluster up to date until Ctrl-C");
-  CLI::App& promote =
-      tree.Add<PromoteCommand>(mirror, "promote", "Let a standby take writes, without its source");
+  CLI::App& promote = tree.Add<PromoteCommand>(mirror, "promote",
+                                               "Let a standby take writes in place of its source");
   // These would otherwise be accepted before the word `promote`, and be ignored.
   for (CLI::Option* option :
        mirror.get_options([](const CLI::Option* one) { return one->get_name() != "--help"; })) {

@@ -110,8 +110,10 @@ constexpr Advice kAdvice[] = {
      "Wait for it, or run its command again. To give it up instead, which may leave its ranges "
      "empty:",
      "restore --cancel"},
-    {ProblemKind::kStandbyFence, true, "A promotion was interrupted.",
-     "Promote the standby again:", "mirror promote"},
+    {ProblemKind::kStandbyFence, true,
+     "A promotion was interrupted, or another cluster was promoted in place of this one.",
+     "This command completes an interrupted promotion, and otherwise names the ways back:",
+     "mirror promote"},
     {ProblemKind::kIncompleteCopy, true, "The standby was promoted while these keys were copied.",
      "Delete their keyspace, or open it as it is:", "mirror --forget"},
     {ProblemKind::kNotMirrored, false, "The mirror cannot go on with these keys.",

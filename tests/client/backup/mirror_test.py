@@ -96,14 +96,14 @@ class MirrorTest(unittest.TestCase):
         self.assertRegex(target.run("status", code=None).stdout, r"standby of cluster \d+, \d+ s behind")
         self.assertEqual(len(target.cli("mirror", "promote")["promoted"]), 1)
         self.assertIn("was promoted before", target.cli("mirror", "promote", code=1))
-        site.cli(*TXN, "kv", "put", "k", "too late")
+        self.assertIn("was promoted", site.cli(*TXN, "kv", "put", "k", "too late", code=1))
         self.assertIn("was promoted", job.end()[1])
         self.assertNotIn("mirrored to", site.run("status", code=None).stdout)
         self.assertIn("was promoted", site.cli(*self.mirror, "--replace", "--yes", "--once", code=1))
         self.assertEqual(target.cli(*TXN, "kv", "get", "k")["value"], "mirrored")
         target.cli(*TXN, "kv", "put", "k", "own")
         self.assertNotIn("standby", target.run("status", code=None).stdout)
-        site.cli("mirror", "promote", code=NOT_FOUND)
+        self.assertIn("was replaced by", site.cli("mirror", "promote", code=1))
 
     def test_a_standby_does_not_replace_its_own_source(self):
         site, target = self.site, self.target
@@ -225,6 +225,94 @@ class MirrorTest(unittest.TestCase):
         self.assertEqual(target.checksum(*TXN), site.checksum(*TXN))
 
 
+class OldSourceTest(unittest.TestCase):
+    """Only one of the two clusters takes writes."""
+
+    SETS = [[], TXN, PLAIN, ["--keyspace", "hashed"], ["--keyspace", "shop", *TXN]]
+
+    def setUp(self) -> None:
+        self.site, self.target = self.enterContext(Site()), self.enterContext(Site())
+        self.mirror, self.back = ["mirror", "--to", self.target.pd], ["mirror", "--to", self.site.pd]
+        self.site.cli("keyspace", "create", "hashed", "--partitioning", "hash", "--arcs", 4)
+        self.site.cli("keyspace", "create", "shop")
+        self.assert_open(self.site, "first")
+
+    def assert_open(self, site: Site, value: str) -> None:
+        for keys in self.SETS:
+            site.cli(*keys, "kv", "put", "k", value)
+
+    def assert_closed(self, site: Site, value: str) -> None:
+        for keys in self.SETS:
+            self.assertIn("was promoted", site.cli(*keys, "kv", "put", "k", "lost", code=1))
+            self.assertEqual(site.cli(*keys, "kv", "get", "k")["value"], value)
+
+    def kill_source(self) -> None:
+        for server in self.site.servers.values():
+            server.kill()
+
+    def test_planned_switches_there_and_back(self) -> None:
+        old, new, value = self.site, self.target, "first"
+        for later in "second", "third", "fourth":
+            old.cli("mirror", "--to", new.pd, "--replace", "--yes", "--once")
+            self.assertTrue(new.cli("mirror", "promote")["promoted"][0]["source_refuses_writes"])
+            self.assert_closed(old, value)
+            await_that("status says so", lambda: "closed to writes since the promotion" in old.run("status", code=None).stdout)
+            self.assertIn("was replaced by", old.cli("mirror", "promote", code=1))
+            # Neither a repetition nor a mirror's service that is restarted may close the new cluster.
+            new.cli("mirror", "promote", code=1)
+            for source, target in (old, new), (new, old):
+                source.cli("mirror", "--to", target.pd, "--once", code=1)
+            self.assert_open(new, later)
+            old, new, value = new, old, later
+
+    def test_a_source_that_was_lost_is_closed_by_any_of_the_commands(self) -> None:
+        site, target = self.site, self.target
+        site.cli(*self.mirror, "--once", "--keyspace", "shop")
+        site.cli(*self.mirror, "--once", "--keyspace", "hashed")
+        job = Job(site, self.addCleanup, *self.mirror, "--keyspace", "DEFAULT", "--timeout", 3)
+        job.reach(site.now())
+        self.kill_source()
+        self.assertEqual(target.run("--timeout", 3, "mirror", "promote").stderr.count("may still take writes"), 3)
+        site.start()
+        self.assertIn("refuses writes now", job.end()[1])
+        site.cli("--keyspace", "shop", *TXN, "kv", "put", "k", "first")
+        self.assertIn("refuses writes now", site.run(*self.mirror, "--keyspace", "shop", code=1).stderr)
+        site.cli("--keyspace", "hashed", "kv", "put", "k", "first")
+        self.assertIn("refuses writes now", target.run("mirror", "promote", "--keyspace", "hashed", code=1).stderr)
+        site.cli(*PLAIN, "kv", "put", "k", "not covered")
+        for keys in self.SETS:
+            if keys != PLAIN:
+                self.assertIn("was promoted", site.cli(*keys, "kv", "put", "k", "lost", code=1))
+
+        # The way back may be one mirror of everything.
+        self.assert_open(target, "second")
+        target.cli(*self.back, "--replace", "--yes", "--once")
+        site.cli("mirror", "promote")
+        self.assert_closed(target, "second")
+        self.assert_open(site, "third")
+
+    def test_a_source_that_is_opened_again_stays_open(self) -> None:
+        site, target = self.site, self.target
+        site.cli(*self.mirror, "--once")
+        target.cli("mirror", "promote")
+        await_that("PD knows the fences", lambda: site.run("status", code=None).returncode == UNHEALTHY)
+        site.cli("mirror", "--forget")
+        self.assertIn("left as it is", site.run(*self.mirror, code=1).stderr)
+        self.assertIn("left as it is", target.run("mirror", "promote", code=1).stderr)
+        self.assert_open(site, "second")
+
+    def test_a_drill_leaves_the_source_alone(self) -> None:
+        site, target = self.site, self.target
+        job = Job(site, self.addCleanup, *self.mirror)
+        job.reach(site.now())
+        site.cli(*self.mirror, "--forget")
+        job.end()
+        self.assert_open(target, "drill")
+        self.assert_open(site, "second")
+        site.cli(*self.mirror, "--replace", "--yes", "--once")
+        self.assertEqual(target.checksum(), site.checksum())
+
+
 class DrillTest(unittest.TestCase):
     """The steps of docs/operating/standby.md."""
 
@@ -278,6 +366,7 @@ class DrillTest(unittest.TestCase):
         main_site.cli("mirror", "promote")
         self.check(main_site)
         self.assertEqual(main_site.checksum(*TXN), standby.checksum(*TXN))
+        # The standby has another authority, so the promotion could not close it.
         main_site.cli("mirror", *self.to(standby), "--forget")
         main_site.cli("mirror", *self.to(standby), "--replace", "--yes", "--once")
         self.work(main_site, 78)

@@ -335,6 +335,21 @@ TEST_F(BackupTest, AStandbyServesAllReadersAndOnlyItsLastWriter) {
   EXPECT_EQ(RefusalOfWrite("", left_), "");
 }
 
+TEST_F(BackupTest, AnyMirrorTakesAReplacedSourceOverAndIsNotShutOutByIt) {
+  Put(left_, "old");
+  fence_.set_writer(0);
+  ASSERT_TRUE(IsOk(SetPhase(Fence::STANDBY, left_)));
+  EXPECT_EQ(Read(left_), "old");
+  EXPECT_THAT(RefusalOfWrite("", left_), HasSubstr("was promoted"));
+  fence_.set_restore_id(fence_.restore_id() + 1);
+  EXPECT_THAT(SetPhase(Fence::CHECKING, left_).error(), HasSubstr("has taken the keys over"));
+  fence_.set_writer(1);
+  ASSERT_TRUE(IsOk(SetPhase(Fence::COPYING, left_)));
+  fence_.set_writer(0);
+  EXPECT_THAT(SetPhase(Fence::STANDBY, left_).error(), HasSubstr("MirrorEnded"));
+  EXPECT_EQ(RefusalOfWrite(backup::SourceOfMirror(1), left_), "");
+}
+
 TEST_F(BackupTest, NoSnapshotOfAStandbyHasAPartOfItsCopy) {
   fence_.set_writer(1);
   ASSERT_TRUE(IsOk(SetPhase(Fence::COPYING, left_)));
