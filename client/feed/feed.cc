@@ -15,6 +15,8 @@ namespace {
 
 constexpr size_t kMaxReads = 16;
 constexpr env::Duration kRetryPause = std::chrono::milliseconds(500);
+// A round begins so long after its cause, so that the position which it reaches covers that commit.
+constexpr env::Duration kPositionStep = std::chrono::milliseconds(1);
 
 bool IsTemporary(const absl::Status& status) {
   // The last one is a restore.
@@ -68,6 +70,7 @@ Feed::Feed(const client::RangeSource& source, const Options& options,
       first_after_(options.after),
       may_be_foreign_(!options.is_own_revision && !options.with_contents),
       had_history_(options.had_history),
+      resolves_positions_(options.follows_name),
       progress_(options, ranges),
       must_check_name_(options.follows_name && options.after != 0) {}
 
@@ -85,8 +88,11 @@ absl::StatusOr<std::optional<Batch>> Feed::Take() {
       return;
     }
     is_delay_new_ = false;
-    if (has_piece_) taken_resolved_ = progress_.resolved();
-    taken = Batch{progress_.TakeEvents(), taken_resolved_, delay_};
+    const bool advances = has_piece_ && progress_.resolved() > taken_resolved_;
+    if (advances) taken_resolved_ = progress_.resolved();
+    // A reader that resumes at the new position must not have got any event above it.
+    const Timestamp up_to = advances && resolves_positions_ ? taken_resolved_ : UINT64_MAX;
+    taken = Batch{progress_.TakeEvents(up_to), taken_resolved_, delay_};
   });
   if (!taken.ok() || !taken->has_value()) return taken;
   const client::KeyCodec& codec = source_.core->codec();
@@ -113,6 +119,8 @@ void Feed::CatchUpWith(Timestamp timestamp) {
   Advance([&] { progress_.CatchUpWith(timestamp); });
 }
 
+ClusterId Feed::cluster() const { return source_.core->locator().pd().cluster_id(); }
+
 void Feed::Cancel() {
   Advance([this] { end_.Update(absl::CancelledError("the feed was cancelled")); });
 }
@@ -128,10 +136,12 @@ void Feed::Advance(absl::FunctionRef<void()> change) {
     change();
     if (end_.ok() && source_.core->closing()) end_ = absl::CancelledError("the client is closed");
     if (end_.ok()) {
-      reads = progress_.TakeReads(kMaxReads - reads_, source_.core->clock().Now());
+      const env::Instant now = source_.core->clock().Now();
+      reads = progress_.TakeReads(kMaxReads - reads_, now);
       reads_ += reads.size();
       waits = progress_.TakeWaits();
-      const env::Instant next = std::max(progress_.NextRound(), pause_until_);
+      const env::Instant next =
+          std::max({progress_.NextRound(), pause_until_, now + kPositionStep});
       if (!asks_pd_ && next < timer_) timer = timer_ = next;
     }
     if (HasNews()) {
@@ -197,7 +207,7 @@ void Feed::AskPd(bool about_name) {
 void Feed::OnSuccession(const absl::StatusOr<Succession>& succession, Timestamp present) {
   if (!succession.ok()) return OnPresent(succession.status());
   absl::Status status = CheckSameKeyspace(*succession, first_after_);
-  if (may_be_foreign_) status.Update(CheckSameCluster(*succession, first_after_));
+  if (may_be_foreign_) status.Update(CheckSameCluster(*succession, cluster(), first_after_));
   if (!status.ok()) return OnPresent(status);
   must_check_name_ = may_be_foreign_ && succession->is_standby();
   OnPresent(present);
@@ -219,6 +229,7 @@ void Feed::OnPresent(const absl::StatusOr<Timestamp>& present) {
         fmt::format("timestamp {} is in the future; the present is {}", first_after_, *present)));
   }
   if (first_after_ > *present) return;
+  if (resolves_positions_) progress_.ResolvePositionsOf(cluster());
   pause_until_ = now + progress_.BeginRounds(*present, now);
 }
 

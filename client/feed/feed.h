@@ -41,6 +41,8 @@ class Feed : public std::enable_shared_from_this<Feed> {
   void Await(env::Duration timeout);
   // It resolves this timestamp from PD as soon as it can, also where nothing is written.
   void CatchUpWith(Timestamp timestamp);
+  // The cluster whose positions it resolves. It is known once a batch has one.
+  ClusterId cluster() const;
   // It sends no more requests. Those under way keep it alive.
   void Cancel();
 
@@ -62,6 +64,7 @@ class Feed : public std::enable_shared_from_this<Feed> {
   // The reader may have got its keys as of `first_after_` from another cluster.
   const bool may_be_foreign_;
   const bool had_history_;
+  const bool resolves_positions_;
   // It guards all that follows.
   Mutex mutex_;
   CondVar has_news_;

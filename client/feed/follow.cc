@@ -12,6 +12,40 @@
 #include "common/pdclient/waiter.h"
 
 namespace flotilla::feed {
+namespace {
+
+// The readers of a named feed trust that its position is a revision of this cluster.
+absl::Status CheckFirstPosition(pdclient::PdClient& pd, Timestamp after) {
+  keyspace::v1::GetSuccessionRequest request;
+  request.set_keys(request.ANY);
+  pdclient::Waiter<Succession> waiter;
+  AskSuccession(pd, request, waiter.callback());
+  ASSIGN_OR_RETURN(const Succession succession, waiter.Wait());
+  std::string problem(CheckSameCluster(succession, pd.cluster_id(), after).message());
+  if (problem.empty() && succession.is_standby() &&
+      OriginOf(pd.cluster_id(), after) == Origin::kUnknown) {
+    problem = fmt::format("this is a standby, and revision {} may be from another cluster", after);
+  }
+  if (problem.empty()) return absl::OkStatus();
+  return absl::OutOfRangeError(problem +
+                               "; create the feed without --after, and watch it with --contents");
+}
+
+}  // namespace
+
+absl::StatusOr<Timestamp> PresentPosition(pdclient::PdClient& pd) {
+  // PD passes the next position within two milliseconds.
+  constexpr int kMaxRequests = 1000;
+  Timestamp position = 0;
+  for (int i = 0; i < kMaxRequests; ++i) {
+    pdclient::Waiter<Timestamp> waiter;
+    pd.GetTimestamps(1, waiter.callback());
+    ASSIGN_OR_RETURN(const Timestamp present, waiter.Wait());
+    if (position == 0) position = PositionFrom(pd.cluster_id(), present);
+    if (present >= position) return position;
+  }
+  return absl::UnavailableError("PD's clock stands still; try again");
+}
 
 absl::StatusOr<Timestamp> LoadPosition(client::GcAdmin& gc, const std::string& name) {
   ASSIGN_OR_RETURN(const gc::v1::GetStatusResponse status, gc.Status());
@@ -49,21 +83,9 @@ absl::StatusOr<Timestamp> CreateNamed(pdclient::PdClient& pd, const std::string&
   if (found.ok()) return absl::AlreadyExistsError(fmt::format("feed {} exists already", name));
   if (!absl::IsNotFound(found)) return found;
   if (after == 0) {
-    pdclient::Waiter<Timestamp> present;
-    pd.GetTimestamps(1, present.callback());
-    ASSIGN_OR_RETURN(after, present.Wait());
+    ASSIGN_OR_RETURN(after, PresentPosition(pd));
   } else {
-    // The readers of a named feed trust that its position is a revision of this cluster.
-    keyspace::v1::GetSuccessionRequest request;
-    request.set_keys(request.ANY);
-    pdclient::Waiter<Succession> waiter;
-    AskSuccession(pd, request, waiter.callback());
-    ASSIGN_OR_RETURN(const Succession succession, waiter.Wait());
-    if (const absl::Status status = CheckSameCluster(succession, after); !status.ok()) {
-      return absl::OutOfRangeError(
-          std::string(status.message()) +
-          "; create the feed without --after, and watch it with --contents");
-    }
+    RETURN_IF_ERROR(CheckFirstPosition(pd, after));
   }
   RETURN_IF_ERROR(SavePosition(gc, name, after));
   return after;

@@ -19,6 +19,9 @@ absl::StatusOr<Timestamp> LoadPosition(client::GcAdmin& gc, const std::string& n
 // Creates the feed if there is none. It fails if GC has passed the position.
 absl::Status SavePosition(client::GcAdmin& gc, const std::string& name, Timestamp position);
 
+// A position after all commits so far, and before all that begin later.
+absl::StatusOr<Timestamp> PresentPosition(pdclient::PdClient& pd);
+
 // InvalidArgument: a new feed cannot have this name.
 absl::Status CheckName(const std::string& name);
 // Returns its position: `after`, or the present if that is 0.

@@ -87,14 +87,34 @@ void Progress::ListAll() {
 
 Progress::~Progress() { SetHeldBytes(0); }
 
-std::vector<v1::Event> Progress::TakeEvents() {
+Timestamp Progress::resolved() const {
+  if (!cluster_) return resolved_;
+  const Timestamp position = PositionUpTo(*cluster_, resolved_);
+  if (position >= start_) return position;
+  return options_.with_contents ? 0 : options_.after;
+}
+
+std::vector<v1::Event> Progress::TakeEvents(Timestamp up_to) {
+  std::vector<v1::Event> events = std::exchange(ready_, {});
   ready_bytes_ = 0;
-  return std::exchange(ready_, {});
+  if (options_.by_commit) {
+    const auto is_due = [up_to](const v1::Event& event) { return event.timestamp() <= up_to; };
+    const auto later = std::find_if(events.rbegin(), events.rend(), is_due).base();
+    ready_.assign(std::make_move_iterator(later), std::make_move_iterator(events.end()));
+    events.erase(later, events.end());
+    for (const v1::Event& event : ready_) ready_bytes_ += BytesOf(event);
+  }
+  // The next position must soon cover the events that only the rounding has left above this one.
+  for (const v1::Event& event : events) {
+    if (cluster_ && event.timestamp() <= resolved_ + 1) CatchUpWith(event.timestamp());
+  }
+  return events;
 }
 
 Timestamp Progress::Awaited() const {
+  const Timestamp wanted = cluster_ && wanted_ != 0 ? PositionFrom(*cluster_, wanted_) : wanted_;
   // An event that is held waits for them.
-  return std::max(wanted_, held_.empty() ? 0 : held_.rbegin()->first);
+  return std::max(wanted, held_.empty() ? 0 : held_.rbegin()->first);
 }
 
 bool Progress::MayBeginRound(const Span& span) const {
@@ -125,6 +145,11 @@ env::Duration Progress::BeginRounds(Timestamp present, env::Instant now) {
   if (ceiling_ > present && ceiling_ != UINT64_MAX) {
     ceiling_ = UINT64_MAX;
     ListAll();
+  }
+  if (start_ == 0) {
+    start_ = options_.after == 0 ? present : options_.after;
+    // The reader may wait for any timestamp that it got before it opened the feed.
+    if (cluster_) CatchUpWith(present);
   }
   if (index_.all.begin()->first == 0) {
     for (auto& [start, span] : spans_) {

@@ -9,6 +9,7 @@
 #ifndef FLOTILLA_CLIENT_FEED_PROGRESS_H_
 #define FLOTILLA_CLIENT_FEED_PROGRESS_H_
 
+#include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <functional>
@@ -21,6 +22,7 @@
 #include <utility>
 #include <vector>
 
+#include "client/feed/position.h"
 #include "client/feed/requests.h"
 
 namespace flotilla::feed {
@@ -34,7 +36,8 @@ struct Options {
   Timestamp after = 0;
   bool with_contents = false;
   bool with_old_values = false;
-  // It fails if the keyspace's name belonged to another keyspace or cluster at `after`.
+  // It fails if the keyspace's name belonged to another keyspace or cluster at `after`, and it
+  // resolves only positions (position.h), so that the next feed can tell.
   bool follows_name = true;
   // `after` is known to be a revision of this cluster.
   bool is_own_revision = false;
@@ -70,14 +73,16 @@ class Progress {
   Progress(Options options, const std::vector<KeyRange>& ranges);
   ~Progress();
 
+  // From now on `resolved` advances only to positions of this cluster. It precedes BeginRounds.
+  void ResolvePositionsOf(ClusterId cluster) { cluster_ = cluster; }
   // All changes up to it have become ready. 0 while the contents are being read.
-  Timestamp resolved() const { return resolved_; }
+  Timestamp resolved() const;
   bool has_events() const { return !ready_.empty(); }
-  // They have request keys.
-  std::vector<v1::Event> TakeEvents();
+  // They have request keys. In the order of commits, those above `up_to` stay.
+  std::vector<v1::Event> TakeEvents(Timestamp up_to = UINT64_MAX);
 
   // Spans where nothing happens are read up to this timestamp now, and not after their next wait.
-  void CatchUpWith(Timestamp timestamp) { wanted_ = timestamp; }
+  void CatchUpWith(Timestamp timestamp) { wanted_ = std::max(wanted_, timestamp); }
   // When BeginRounds has something to do next. max(): not before a response.
   env::Instant NextRound() const;
   // `present` is a new timestamp from PD. Returns the pause before the next call.
@@ -159,6 +164,9 @@ class Progress {
   void SetHeldBytes(size_t bytes);
 
   const Options options_;
+  std::optional<ClusterId> cluster_;
+  // Where the feed begins. 0 until the first round.
+  Timestamp start_ = 0;
   Spans spans_;
   Index index_;
   uint64_t generations_ = 0;

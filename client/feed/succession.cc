@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "client/feed/position.h"
 #include "common/errors/errors.h"
 #include "flotilla/client/txn_client.h"
 
@@ -19,17 +20,19 @@ absl::Status CheckSameKeyspace(const Succession& succession, uint64_t after) {
       "the keyspace was deleted or lost, and created again after timestamp ", after);
 }
 
-absl::Status CheckSameCluster(const Succession& succession, uint64_t after) {
+absl::Status CheckSameCluster(const Succession& succession, ClusterId cluster, uint64_t after) {
   if (after < succession.taken_over_at()) {
     return errors::kHistoryLost.Status(
         "a promotion or a restore has taken the keys over from another cluster at timestamp ",
         succession.taken_over_at(), ", so commits up to ", after, " may be missing");
   }
-  // A time such as '5m ago' is the last timestamp of its millisecond, and comes from no cluster.
-  const auto time = client::UnixTimeOf(after);
-  const bool is_time = client::UnixTimeOf(after + 1) != time;
-  if (is_time || time.count() >= succession.founded_ms()) return absl::OkStatus();
-  return errors::kHistoryLost.Status("revision ", after, " is older than this cluster");
+  const Origin origin = OriginOf(cluster, after);
+  if (origin != Origin::kTime && client::UnixTimeOf(after).count() < succession.founded_ms()) {
+    return errors::kHistoryLost.Status("revision ", after, " is older than this cluster");
+  }
+  if (origin != Origin::kOtherCluster) return absl::OkStatus();
+  return errors::kHistoryLost.Status("revision ", after,
+                                     " is from another cluster, whose commits may be missing here");
 }
 
 }  // namespace flotilla::feed

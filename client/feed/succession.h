@@ -1,5 +1,5 @@
 // Whether a reader's revision belongs to the history of the keys that it is about to watch. A
-// revision is only a timestamp, so it does not show which keyspace or cluster it came from.
+// position shows its cluster, but not its keyspace. Any other timestamp is judged by its time.
 #ifndef FLOTILLA_CLIENT_FEED_SUCCESSION_H_
 #define FLOTILLA_CLIENT_FEED_SUCCESSION_H_
 
@@ -18,8 +18,9 @@ void AskSuccession(pdclient::PdClient& pd, keyspace::v1::GetSuccessionRequest re
 
 // HistoryLost: at `after`, the keyspace's name belonged to another keyspace.
 absl::Status CheckSameKeyspace(const Succession& succession, uint64_t after);
-// HistoryLost: `after` may be a revision of a cluster that this one has replaced.
-absl::Status CheckSameCluster(const Succession& succession, uint64_t after);
+// HistoryLost: `after` is a position of another cluster, or may be a revision of one that this
+// cluster has replaced.
+absl::Status CheckSameCluster(const Succession& succession, ClusterId cluster, uint64_t after);
 
 }  // namespace flotilla::feed
 

@@ -34,7 +34,11 @@ Report RunSeed(uint64_t seed, Profile profile, env::Duration faulty) {
 }
 
 TEST(SimulationTest, QuietClusterDoesWhatItIsAsked) {
-  const Report report = RunSeed(1, Profile::kQuiet, seconds(20));
+  CHECK_OK(base::SetLogLevel("error"));
+  Plan plan = Plan::Draw(1, Profile::kQuiet);
+  // Watchers go back to their first position, which is refused once it has been collected.
+  plan.pd.replica.schedule.gc.retention = seconds(600);
+  const Report report = Simulation(plan, seconds(20)).Run();
   EXPECT_TRUE(report.violations.empty()) << TextOf(report);
   for (const auto& [name, tally] : report.operations) {
     EXPECT_GT(tally.done, 0u) << name;

@@ -58,6 +58,10 @@ class Case(browser.TestCase):
         """Starts a web server for the rest of this case."""
         self.addCleanup(self.cluster.serve_api(*options, port=port).stop)
 
+    def await_next_millisecond(self, timestamp: str) -> None:
+        """The commits of one millisecond share an id."""
+        await_that("the next millisecond", lambda: int(self.transact(get("any"))["timestamp"]) >> 18 > int(timestamp) >> 18)
+
     def wait_for_metric(self, name, condition, port=None):
         await_that(name, lambda: condition(metrics(port or self.cluster.web.port)[name]), 30)
 
@@ -76,7 +80,8 @@ class WatchTest(Case):
             changes = full.take(3)
             self.assertEqual(brief(changes, "old_value"),
                              [("put", "c/a", "3", "1"), ("delete", "c/b", None, "2"), ("put", "c/c", "", None)])
-            self.assertEqual([event["id"] for event in changes], [event["revision"] for event in changes])
+            for event in changes:
+                self.assertGreaterEqual(int(event.get("id", event["revision"])), int(event["revision"]))
             self.assertCountEqual(brief(plain.take(3), "old_value", "id"), [(*event, None, None) for event in brief(changes)])
             then = self.watch(f"/watch/{space}?{keyspace}&prefix=c/&contents&after={changes[0]['revision']}")
             self.assertEqual(brief(then.take(5)[1:]), [("current", "c/a", "3"), ("current", "c/b", "2"), *brief(changes[1:])])
@@ -84,10 +89,14 @@ class WatchTest(Case):
     def test_a_commit_has_one_revision_and_its_last_event_the_id(self):
         start = self.transact(get("any"))["timestamp"]
         first = self.transact(put("resume/0x", "1"), put("resume/9x", "1"))["timestamp"]
+        self.await_next_millisecond(first)
         second = self.transact(put("resume/0x", "1"))["timestamp"]
+        self.await_next_millisecond(second)
         events = self.watch(f"/watch/txn?prefix=resume/&after={start}").take(3)
-        self.assertEqual([(event["revision"], event.get("id")) for event in events],
-                         [(first, None), (first, first), (second, second)])
+        self.assertEqual([(event["revision"], "id" in event) for event in events],
+                         [(first, False), (first, True), (second, True)])
+        self.assertTrue(int(first) <= int(events[1]["id"]) < int(second) <= int(events[2]["id"]), events)
+        self.assertEqual(self.watch("/watch/txn?prefix=resume/", Last_Event_ID=events[1]["id"]).take(1), events[2:])
 
     def test_a_client_that_always_reconnects_gets_each_change_once(self):
         for space, keyspace in SPACES:
@@ -100,6 +109,7 @@ class WatchTest(Case):
                 for i in range(3):
                     written.append(("put", f"resume/{(turn + 4 * i) % 10}", f"{turn}.{i}"))
                     self.expect(200, "POST", f"/{space}?{keyspace}", {"operations": [put(*written[-1][1:])]})
+                    self.await_next_millisecond(self.transact(get("any"))["timestamp"])
                 events = self.watch(target, Last_Event_ID=events.last_id)
                 received += events.take(2)
             self.assertEqual(brief(received + events.take(6)), written)

@@ -14,18 +14,11 @@
 #include "client/toolkit/table.h"
 #include "client/toolkit/time_text.h"
 #include "common/base/status_macros.h"
-#include "common/pdclient/waiter.h"
 
 namespace flotilla::cli {
 namespace {
 
 using feed::v1::Event;
-
-absl::StatusOr<uint64_t> PresentOf(client::Admin& admin) {
-  pdclient::Waiter<uint64_t> waiter;
-  admin.pd().GetTimestamps(1, waiter.callback());
-  return waiter.Wait();
-}
 
 // 0 for an empty text.
 absl::StatusOr<uint64_t> TimeArgument(const CommandContext& context, const std::string& text) {
@@ -78,13 +71,17 @@ class WatchCommand final : public ResultCommand {
     if (!until_.empty()) {
       // PD's time decides what has happened by now, whatever this machine's clock says.
       ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
-      ASSIGN_OR_RETURN(const uint64_t now, PresentOf(*admin));
+      ASSIGN_OR_RETURN(const uint64_t now, feed::PresentPosition(admin->pd()));
       end_ = until_ == "now" ? now : *until;
       if (options_.after == 0 && name_.empty()) {
         options_.after = now;
         options_.is_own_revision = true;
       }
       if (end_ < options_.after) return Misuse("--until lies before --after, whose default is now");
+      // The end is printed last, so a time becomes the position in its millisecond.
+      const ClusterId cluster = admin->pd().cluster_id();
+      if (feed::OriginOf(cluster, end_) == feed::Origin::kTime && until_ != std::to_string(end_))
+        end_ = feed::PositionUpTo(cluster, end_);
       options_.progress_interval = std::chrono::milliseconds(500);
     }
     const SignalRestorer restorer;

@@ -73,13 +73,14 @@ class EventStream : public std::enable_shared_from_this<EventStream> {
     });
   }
 
-  // An id is a timestamp up to which the client has all changes. So a client that reconnects during
+  // An id is a position up to which the client has all changes. So a client that reconnects during
   // the contents has none, and gets them again.
-  bool HasId(size_t index) const {
-    const uint64_t timestamp = batch_.events[index].timestamp();
-    if (!by_commit_ || (has_contents_ && resolved_ == 0)) return false;
-    return timestamp > resolved_ && timestamp <= batch_.resolved &&
-           (index + 1 == batch_.events.size() || batch_.events[index + 1].timestamp() > timestamp);
+  std::optional<uint64_t> IdOf(size_t index) const {
+    if (!by_commit_ || (has_contents_ && resolved_ == 0)) return std::nullopt;
+    const uint64_t id = feed::PositionFrom(feed_->cluster(), batch_.events[index].timestamp());
+    const bool is_last =
+        index + 1 == batch_.events.size() || batch_.events[index + 1].timestamp() > id;
+    return is_last && id > resolved_ && id <= batch_.resolved ? std::optional(id) : std::nullopt;
   }
 
   std::string FormatSome() {
@@ -89,7 +90,7 @@ class EventStream : public std::enable_shared_from_this<EventStream> {
     for (; sent_ < batch_.events.size(); ++sent_) {
       if (text.size() >= kWriteBytes) return text;
       const feed::v1::Event& event = batch_.events[sent_];
-      if (HasId(sent_)) fmt::format_to(out, "id: {}\n", event.timestamp());
+      if (const auto id = IdOf(sent_)) fmt::format_to(out, "id: {}\n", *id);
       fmt::format_to(out, "event: {}\ndata: {}\n\n", toolkit::EventType(event),
                      toolkit::EventToJson(event, form_));
     }

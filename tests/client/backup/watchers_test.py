@@ -59,7 +59,8 @@ class WatchersTest(unittest.TestCase):
         resume(site, EVENTS, last)
         target.cli("restore", folder, *EVENTS)
         self.assertIn("from another cluster", resume(target, EVENTS, last, code=1))
-        resume(target, TXN, last)
+        self.assertIn("is from another cluster", resume(target, TXN, last, code=1))
+        resume(target, TXN, (int(last) >> 18 << 18) + 1)
         target.cli("restore", folder)
         self.assert_refused(target, last, "from another cluster")
         target.cli(*TXN, "watch", "--feed", "own", "--until", "now")
@@ -72,6 +73,38 @@ class WatchersTest(unittest.TestCase):
         await_that("the standby's timestamps have passed it", lambda: int(revision(target)) > int(last))
         target.cli("mirror", "promote")
         self.assert_refused(target, last, "from another cluster")
+
+    def positions(self, site: Site) -> list[str]:
+        """One from each place where a reader can get it."""
+        found = [revision(site), site.cli("feed", "create", "reader")["revision"]]
+        site.cli(*TXN, "kv", "put", "seen", "1")
+        site.cli(*TXN, "watch", "--prefix", "none", "--feed", "reader", "--until", "now")
+        found.append(str(site.feeds()["reader"]))
+        found.append(site.cli(*TXN, "watch", "--prefix", "none", "--after", found[0], "--until", "0s ago")["revision"])
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", site.serve().port, timeout=PATIENCE)) as web:
+            web.request("GET", f"/watch/txn?after={found[0]}")
+            found.append(next(line for line in web.getresponse() if line.startswith(b"id: "))[4:].decode().strip())
+        return found
+
+    def test_a_position_is_refused_by_any_other_cluster(self) -> None:
+        site, other = self.site, self.enterContext(Site())
+        other.cli("keyspace", "create", "events", "--history")
+        positions = self.positions(site)
+        self.assert_refused(other, positions[0], "is from another cluster")
+        for position in positions:
+            self.assertIn("is from another cluster", resume(other, TXN, position, code=1))
+            site.cli(*TXN, "watch", "--prefix", "none", "--after", position, "--until", "now")
+        other.cli(*TXN, "watch", "--contents", "--after", positions[0], "--until", "now")
+
+    def test_a_named_feed_cannot_move_before_the_promotion(self) -> None:
+        site, target = self.site, self.enterContext(Site())
+        site.cli("mirror", "--to", target.pd, "--once")
+        last = revision(site)
+        commit = (int(last) >> 18 << 18) + 1
+        for after in last, commit:
+            self.assertIn("from another cluster", target.cli("feed", "create", "moved", "--after", after, code=1))
+        target.cli("feed", "create", "own", "--after", revision(target))
+        site.cli("feed", "create", "old", "--after", commit)
 
     def test_regions_that_have_lost_their_majority(self):
         site, standby = self.enterContext(Site(stores=3)), self.site

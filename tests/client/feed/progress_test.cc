@@ -61,6 +61,59 @@ class OverloadedStore {
   Timestamp present_ = 10;
 };
 
+class PositionsTest : public ::testing::Test {
+ protected:
+  static constexpr ClusterId kCluster{7};
+  static constexpr Timestamp At(uint64_t millisecond, uint64_t logical) {
+    return (millisecond << 18) + logical;
+  }
+
+  void Open(const Options& options) {
+    progress_.emplace(options, std::vector<KeyRange>{{"a", "z"}});
+    progress_->ResolvePositionsOf(kCluster);
+  }
+  void Round(Timestamp present, const std::vector<Timestamp>& commits = {}) {
+    ASSERT_EQ(progress_->NextRound(), env::Instant()) << "it would wait for the next write";
+    progress_->BeginRounds(present, {});
+    const auto read = progress_->TakeReads(1, {}).at(0);
+    Piece piece{{"a", "z"}, {}};
+    piece.response.set_resolved(read.request.version());
+    piece.response.mutable_bookmark()->set_region_id(1);
+    for (const Timestamp commit : commits) piece.response.add_events()->set_timestamp(commit);
+    progress_->OnPiece(read.ticket, std::move(piece), {});
+  }
+
+  std::optional<Progress> progress_;
+};
+
+TEST_F(PositionsTest, NoneLiesBeforeTheContents) {
+  Open({.with_contents = true});
+  Round(At(10, 5));
+  EXPECT_EQ(progress_->resolved(), 0u);
+  Round(At(11, 1));
+  EXPECT_EQ(progress_->resolved(), PositionFrom(kCluster, At(10, 5)));
+  EXPECT_EQ(progress_->NextRound(), env::Instant::max());
+}
+
+TEST_F(PositionsTest, NoneLiesBeforeTheTimestampOfTheReader) {
+  Open({.after = At(10, 2)});
+  Round(At(10, 5));
+  EXPECT_EQ(progress_->resolved(), At(10, 2));
+}
+
+TEST_F(PositionsTest, EventsAboveOneFollowItAndTheNextOneCoversThem) {
+  Open({.after = At(1, 1)});
+  Round(At(5, 1));
+  Round(At(10, 5), {At(9, 1), At(10, 2)});
+  EXPECT_EQ(progress_->resolved(), PositionFrom(kCluster, At(9, 1)));
+  EXPECT_EQ(progress_->TakeEvents(progress_->resolved()).size(), 1u);
+  EXPECT_EQ(progress_->TakeEvents().at(0).timestamp(), At(10, 2));
+  Round(At(10, 6));
+  Round(At(11, 1));
+  EXPECT_EQ(progress_->resolved(), PositionFrom(kCluster, At(10, 2)));
+  EXPECT_EQ(progress_->NextRound(), env::Instant::max());
+}
+
 TEST(FeedProgressTest, NewRoundsDoNotHoldUpTheFirstOneWhileItFindsItsRegions) {
   const int few = OverloadedStore(100).ReadAll();
   EXPECT_LE(OverloadedStore(1000).ReadAll(), 12 * few);

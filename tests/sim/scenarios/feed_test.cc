@@ -428,6 +428,15 @@ TEST_F(LostCommitsTest, ATimeMayBeOlderThanTheClusterButNotARevision) {
   EXPECT_EQ(OutcomeOf({.after = earlier + 1, .with_contents = true}), "OK");
 }
 
+TEST_F(LostCommitsTest, APositionOfAnotherClusterIsRefusedWhateverItsTime) {
+  const ClusterId other(cluster_->clients()[0]->pd().cluster_id().value() + 1);
+  for (const std::chrono::hours lead : {std::chrono::hours(0), std::chrono::hours(1)}) {
+    const Timestamp time = client::TimestampAt(client::UnixTimeOf(Now()) + lead);
+    EXPECT_THAT(OutcomeOf({.after = feed::PositionFrom(other, time)}),
+                HasSubstr("is from another cluster"));
+  }
+}
+
 TEST_F(LostCommitsTest, NoReaderFromTheSourcePassesTheEndOfAMirror) {
   backup::v1::ChangeJobsRequest request;
   backup::v1::JobsChange& change = *request.mutable_change();
