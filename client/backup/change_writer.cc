@@ -3,6 +3,8 @@
 #include "absl/cleanup/cleanup.h"
 #include "client/sdk/txn/committer.h"
 #include "client/sdk/txn/release.h"
+#include "common/base/key_group.h"
+#include "common/errors/errors.h"
 
 namespace flotilla::backup {
 namespace {
@@ -24,6 +26,15 @@ absl::StatusOr<txn::CommitPlan> PlanOf(const txn::TxnIdentity& identity,
   txn::CommitPlan plan{&owner->first, {}, owner};
   for (const txn::WriteBuffer::Item& item : owner->second.items()) plan.items.push_back(&item);
   return plan;
+}
+
+client::GroupMutation MutationOf(const Row& row, int64_t now_ms) {
+  const int64_t left_ms = static_cast<int64_t>(row.expire_at_ms) - now_ms;
+  if (row.is_deleted || (row.expire_at_ms != 0 && left_ms <= 0)) {
+    return client::GroupMutation::Delete(std::string(row.key));
+  }
+  const std::chrono::seconds ttl(row.expire_at_ms == 0 ? 0 : (left_ms + 999) / 1000);
+  return client::GroupMutation::Put(std::string(row.key), std::string(row.value), ttl);
 }
 
 }  // namespace
@@ -78,10 +89,15 @@ StatusTask ChangeWriter::Erase(const KeyRange& range) const {
 
 TaskOr<ChangeWriter::Page> ChangeWriter::ReadPage(const std::string& start) {
   Page page;
+  // A page grows by up to so much, so that it ends with a whole group.
+  constexpr size_t kMaxGroupBytes = 16 << 20;
   size_t bytes = 0;
+  std::string group;
   const std::function<bool(const Row&)> add = [&](const Row& row) {
     bytes += txn::WriteBuffer::kEntryBytes + row.key.size() + row.value.size();
-    if (bytes > page_bytes_ && !page.rows.empty()) page.next = std::string(row.key);
+    const size_t limit = page_bytes_ + (GroupOfRow(row) == group ? kMaxGroupBytes : 0);
+    group = GroupOfRow(row);
+    if (bytes > limit && !page.rows.empty()) page.next = std::string(row.key);
     if (!page.next.has_value()) PutRow(page.rows, row);
     return !page.next.has_value();
   };
@@ -102,10 +118,12 @@ StatusTask ChangeWriter::ForEachPage(std::optional<std::string> start, const OnP
   co_return absl::OkStatus();
 }
 
-StatusTask ChangeWriter::Flush() {
+StatusTask ChangeWriter::Flush(bool keeps_groups) {
   if (bytes_ == 0) co_return absl::OkStatus();
   CO_RETURN_IF_ERROR(co_await Spill());
-  const OnPage write_raw = [this](const std::vector<Row>& rows) { return WriteRaw(rows); };
+  const OnPage write_raw = [&](const std::vector<Row>& rows) {
+    return keeps_groups ? WriteGroups(rows) : WriteRaw(rows);
+  };
   StatusTask write = keys_.client().raw ? ForEachPage("", write_raw) : Commit();
   CO_RETURN_IF_ERROR(co_await std::move(write));
   bytes_ = 0;
@@ -155,18 +173,55 @@ StatusTask ChangeWriter::Commit() {
   co_return absl::OkStatus();
 }
 
+std::string_view ChangeWriter::GroupOfRow(const Row& row) const {
+  const size_t arc = std::min(arc_bytes_, row.key.size());
+  const std::string_view group = GroupOf(row.key.substr(arc), keys_.codec().group_separator());
+  return row.key.substr(0, arc + group.size());
+}
+
+StatusTask ChangeWriter::WriteGroups(const std::vector<Row>& rows) const {
+  constexpr size_t kGroupsAtOnce = 64;
+  // These are alone in their groups, or their group's changes exceed one operation.
+  std::vector<Row> others;
+  std::vector<std::vector<Row>> groups;
+  for (auto first = rows.begin(); first != rows.end();) {
+    const auto end = std::find_if(
+        first, rows.end(), [&](const Row& row) { return GroupOfRow(row) != GroupOfRow(*first); });
+    const auto count = static_cast<size_t>(end - first);
+    std::vector<Row>& place =
+        count == 1 || count > kMaxGroupOperationKeys ? others : groups.emplace_back();
+    place.insert(place.end(), first, end);
+    first = end;
+  }
+  client::RawClientImpl& raw = keys_.client().raw->client;
+  const std::function<StatusTask(size_t)> write = [&](size_t i) -> StatusTask {
+    const int64_t now_ms = runtime_.clock().WallMillis();
+    std::vector<client::GroupMutation> mutations;
+    for (const Row& row : groups[i]) mutations.push_back(MutationOf(row, now_ms));
+    const auto written = co_await runtime_.Await<absl::StatusOr<client::GroupCasResult>>(
+        [&](auto done) { raw.GroupCompareAndSwapAsync({}, std::move(mutations), {}, done); });
+    if (!errors::Is(written.status(), errors::kRaftEntryTooLarge) &&
+        !errors::Is(written.status(), errors::kHistoryTooLarge)) {
+      co_return written.status();
+    }
+    others.insert(others.end(), groups[i].begin(), groups[i].end());
+    co_return absl::OkStatus();
+  };
+  CO_RETURN_IF_ERROR(co_await runtime_.ForEach(groups.size(), kGroupsAtOnce, write));
+  co_return co_await WriteRaw(others);
+}
+
 StatusTask ChangeWriter::WriteRaw(const std::vector<Row>& rows) const {
   const int64_t now_ms = runtime_.clock().WallMillis();
   client::TimedPairs puts;
   std::vector<std::string> deletes;
   for (const Row& row : rows) {
-    const int64_t left_ms = static_cast<int64_t>(row.expire_at_ms) - now_ms;
-    if (row.is_deleted || (row.expire_at_ms != 0 && left_ms <= 0)) {
-      deletes.emplace_back(row.key);
+    client::GroupMutation one = MutationOf(row, now_ms);
+    if (one.value.has_value()) {
+      puts.push_back(
+          {std::move(one.key), *std::move(one.value), static_cast<uint64_t>(one.ttl.count())});
     } else {
-      const auto ttl_seconds =
-          static_cast<uint64_t>(row.expire_at_ms == 0 ? 0 : (left_ms + 999) / 1000);
-      puts.push_back({std::string(row.key), std::string(row.value), ttl_seconds});
+      deletes.push_back(std::move(one.key));
     }
   }
   client::RawClientImpl& raw = keys_.client().raw->client;

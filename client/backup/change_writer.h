@@ -1,5 +1,6 @@
 // Collects changes of one key set for a mirror's target, and writes them in one transaction,
-// however many they are. They wait in a temporary file. Raw keys are written region by region.
+// however many they are. They wait in a temporary file. Raw keys are written region by region,
+// but those of one key group together.
 //
 // It is used by one coroutine. Each call may be repeated after a failure.
 #ifndef FLOTILLA_CLIENT_BACKUP_CHANGE_WRITER_H_
@@ -9,6 +10,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -19,13 +21,15 @@ namespace flotilla::backup {
 
 class ChangeWriter {
  public:
-  // `runtime` must outlive it. It holds `page_bytes` of a transaction in memory, or one row.
+  // `runtime` must outlive it. It holds `page_bytes` of a transaction in memory, or one row
+  // or key group. `arc_bytes` come before the user's part of each key.
   ChangeWriter(Runtime* runtime, ClusterKeys keys, std::unique_ptr<ChangedKeys> changes,
-               size_t page_bytes)
+               size_t page_bytes, size_t arc_bytes)
       : runtime_(*runtime),
         keys_(std::move(keys)),
         changes_(std::move(changes)),
-        page_bytes_(page_bytes) {}
+        page_bytes_(page_bytes),
+        arc_bytes_(arc_bytes) {}
 
   // It keeps the put or the deletion in memory until one of the other calls.
   void Add(feed::v1::Event event);
@@ -36,7 +40,8 @@ class ChangeWriter {
   // Adds a deletion for each key that the target has in the event's range. To erase the range at
   // once would be faster, but a promotion might then come before the rows that replace it.
   StatusTask DeleteRange(const feed::v1::Event& event);
-  StatusTask Flush();
+  // Batches are faster than key groups, and enough while nobody can read the keys.
+  StatusTask Flush(bool keeps_groups);
   // Deletes the keys at once, with their old versions, and not in a transaction.
   StatusTask Erase(const KeyRange& range) const;
 
@@ -52,12 +57,15 @@ class ChangeWriter {
   TaskOr<Page> ReadPage(const std::string& start);
   StatusTask ForEachPage(std::optional<std::string> start, const OnPage& on_page);
   StatusTask Commit();
+  std::string_view GroupOfRow(const Row& row) const;
+  StatusTask WriteGroups(const std::vector<Row>& rows) const;
   StatusTask WriteRaw(const std::vector<Row>& rows) const;
 
   Runtime& runtime_;
   const ClusterKeys keys_;
   const std::unique_ptr<ChangedKeys> changes_;
   const size_t page_bytes_;
+  const size_t arc_bytes_;
   std::vector<feed::v1::Event> added_;
   size_t bytes_ = 0;
 };

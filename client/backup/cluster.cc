@@ -302,7 +302,8 @@ TaskOr<ClusterKeys> Cluster::OpenByName(const v1::KeySet& set) {
 
 ClusterKeys Cluster::WithoutRing(const ClusterKeys& keys) {
   if (!keys.codec().is_hashed()) return keys;
-  return {runtime_, key_sets_->Open(client::KeyCodec::V2(keys.codec().keyspace()),
+  return {runtime_, key_sets_->Open(client::KeyCodec::V2(keys.codec().keyspace(), /*arcs=*/1,
+                                                         keys.codec().group_separator()),
                                     /*is_transactional=*/false)};
 }
 

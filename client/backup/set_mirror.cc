@@ -8,6 +8,7 @@
 #include "client/backup/promotion.h"
 #include "common/backup/fence.h"
 #include "common/base/bytes.h"
+#include "common/base/key_group.h"
 
 namespace flotilla::backup {
 namespace {
@@ -95,7 +96,9 @@ StatusTask SetMirror::Follow() {
   ranges_ = RangesOf(set_, has_keyspaces);
   keys_->client().source().core->set_request_source(SourceOfMirror(writer_));
   CO_ASSIGN_OR_RETURN(std::unique_ptr<ChangedKeys> changes, ChangedKeys::Open());
-  ChangeWriter writer(&runtime_, *keys_, std::move(changes), 2 * parts_.options->batch_bytes);
+  const size_t arc_bytes = named.codec().is_hashed() ? KeyGrouping::kArcNumberBytes : 0;
+  ChangeWriter writer(&runtime_, *keys_, std::move(changes), 2 * parts_.options->batch_bytes,
+                      arc_bytes);
   CO_ASSIGN_OR_RETURN(last_, co_await Claim(writer));
   const feed::Options options{
       .after = last_, .with_contents = is_copying(), .progress_interval = std::chrono::seconds(2)};
@@ -205,7 +208,7 @@ StatusTask SetMirror::Flush(ChangeWriter& writer) {
     copy_->set_reach(std::max(copy_->reach(), hold_ + client::TimestampAt(kReachLead)));
     if (saved_reach_ < hold_) CO_RETURN_IF_ERROR(co_await Persist(parts_.save));
   }
-  const Write flush = [&] { return writer.Flush(); };
+  const Write flush = [&] { return writer.Flush(/*keeps_groups=*/!is_copying()); };
   co_return co_await Persist(flush);
 }
 

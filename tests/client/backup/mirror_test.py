@@ -120,6 +120,25 @@ class MirrorTest(unittest.TestCase):
         self.site.cli(*TXN, "kv", "put", "k", "v")
         self.site.cli(*self.mirror, "--once")
 
+    def test_a_key_group_changes_as_a_whole(self) -> None:
+        site, target = self.site, self.target
+        for name, flags in ("ranged", []), ("hashed", ["--partitioning", "hash", "--arcs", 4]):
+            site.cli("keyspace", "create", name, "--history", "--group-separator", ":", *flags)
+            keys, once = ["--keyspace", name], [*self.mirror, "--keyspace", name, "--once"]
+            site.cli(*keys, "kv", "put", "cart:coupon", "1")
+            site.cli(*once)
+            # The regions of a new hashed keyspace turn history on within seconds, and this waits for them.
+            target.cli("keyspace", "history", name, "on")
+            before = target.cli(*keys, "watch", "--prefix", "none", "--until", "now")["revision"]
+            site.cli(*keys, "kv", "group-write", "--put", "cart:total", "5", "--delete", "cart:coupon")
+            site.cli(*keys, "kv", "load", "-", stdin="".join(f"large:{i}\tv\n" for i in range(5000)))
+            site.cli(*once)
+            lines = target.run("--json", *keys, "watch", "--prefix", "cart:", "--after", before, "--until", "now").stdout
+            events = [one for one in map(json.loads, lines.splitlines()) if "key" in one]
+            self.assertEqual(sorted(one["type"] for one in events), ["delete", "put"])
+            self.assertEqual(len({one["revision"] for one in events}), 1)
+            self.assertEqual(target.checksum(*keys), site.checksum(*keys))
+
     def test_gc_goes_on_in_a_standby(self):
         self.site.cli(*TXN, "kv", "put", "k", "v")
         self.site.cli(*self.mirror, "--once")
