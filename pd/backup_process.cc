@@ -90,7 +90,7 @@ class BackupProcess final : public BackupRun {
     // It becomes one line of the log and of `flotilla status`.
     const std::string text =
         absl::StrReplaceAll(absl::StripPrefix(absl::StripAsciiWhitespace(message_), "flotilla: "),
-                            {{"\nflotilla: ", "; "}, {"\n", "; "}});
+                            {{"\nflotilla: ", "; "}, {"\n  ", "; "}, {"\n", "; "}});
     if (text.empty()) return absl::UnknownError("the program has failed without a message");
     return absl::UnknownError(IsUtf8(text) ? text : absl::CHexEscape(text));
   }

@@ -10,6 +10,7 @@
 #include "client/sdk/range/range_source.h"
 #include "common/base/abridged.h"
 #include "common/base/bytes.h"
+#include "common/base/printable.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::cli {
@@ -35,7 +36,7 @@ Result Misuse(std::string what) { return {{}, "", ExitCode::kUsage, std::move(wh
 
 void NoteLimit(Result& result, uint64_t limit) {
   result.json["more"] = true;
-  result.text += fmt::format("there are more than --limit {}\n", limit);
+  result.text += FormatLine("there are more than --limit {}", limit);
 }
 
 Result DescribeChanges(Json json, const std::string& subject, const std::vector<Change>& changes) {
@@ -46,9 +47,9 @@ Result DescribeChanges(Json json, const std::string& subject, const std::vector<
     if (before == after) continue;
     list.push_back({{"name", name}, {"before", before}, {"after", after}});
     text +=
-        fmt::format("{}: {} was {}, is {}\n", subject, name, or_nothing(before), or_nothing(after));
+        FormatLine("{}: {} was {}, is {}", subject, name, or_nothing(before), or_nothing(after));
   }
-  if (list.empty()) text = subject + ": nothing to change, already set\n";
+  if (list.empty()) text = FormatLine("{}: nothing to change, already set", subject);
   json["changes"] = std::move(list);
   return {std::move(json), std::move(text)};
 }
@@ -59,7 +60,8 @@ ExitCode Print(const Console& console, const Result& result) {
   } else if (!result.json.is_null()) {
     console.out << toolkit::DumpJson(result.json) << '\n';
   }
-  if (!result.complaint.empty()) console.err << "flotilla: " << Abridged(result.complaint) << '\n';
+  if (!result.complaint.empty())
+    console.err << "flotilla: " << PrintableMessage(Abridged(result.complaint)) << '\n';
   return result.code;
 }
 

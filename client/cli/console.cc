@@ -14,6 +14,7 @@
 #include "client/toolkit/table.h"
 #include "common/base/abridged.h"
 #include "common/base/bytes.h"
+#include "common/base/printable.h"
 #include "flotilla/client/raw_client.h"
 #include "flotilla/client/txn_error.h"
 
@@ -87,7 +88,7 @@ ExitCode Console::Fail(const absl::Status& status) const {
 
 ExitCode Console::Explain(const absl::Status& status) const {
   err << "flotilla: " << (client::IsUndetermined(status) ? "undetermined: " : "")
-      << Abridged(FromAbsl(status.message())) << '\n';
+      << PrintableMessage(Abridged(FromAbsl(status.message()))) << '\n';
   return ExitCodeOf(status);
 }
 
@@ -97,7 +98,7 @@ absl::Status Confirm(const Console& console, bool yes, std::string_view what) {
     return absl::FailedPreconditionError(absl::StrCat(
         ToAbsl(what), " Nothing was done: there is no terminal to confirm on, pass --yes."));
   }
-  console.err << what << " Continue? (yes/no) " << std::flush;
+  console.err << PrintableMessage(what) << " Continue? (yes/no) " << std::flush;
   std::string answer;
   std::getline(console.in, answer);
   const auto is = [&answer](absl::string_view word) {

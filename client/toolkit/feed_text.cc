@@ -10,6 +10,7 @@
 #include "client/toolkit/table.h"
 #include "client/toolkit/time_text.h"
 #include "common/base/feed_name.h"
+#include "common/base/printable.h"
 #include "flotilla/client/txn_types.h"
 
 namespace flotilla::toolkit {
@@ -189,7 +190,7 @@ std::string MirrorsText(const backup::v1::GetJobsResponse& status) {
                         HumanSeconds(LagMs(status, mirror) / 1000),
                         mirror.is_copying() ? " and still copying" : "");
     for (const std::string& part : LeftOutBy(mirror))
-      text += fmt::format("  not mirrored: {}\n", part);
+      text += FormatLine("  not mirrored: {}", part);
   }
   return text;
 }

@@ -8,6 +8,7 @@
 
 #include "absl/time/time.h"
 #include "common/base/check.h"
+#include "common/base/printable.h"
 
 namespace flotilla::toolkit {
 namespace {
@@ -23,12 +24,14 @@ Table::Table(std::vector<std::string> titles) : titles_(std::move(titles)) {
   for (std::string& title : titles_) {
     is_right_.push_back(title.starts_with('>'));
     if (is_right_.back()) title.erase(0, 1);
+    title = Printable(title);
     widths_.push_back(Width(title));
   }
 }
 
 void Table::AddRow(std::vector<std::string> cells) {
   CHECK_EQ(cells.size(), titles_.size());
+  for (std::string& cell : cells) cell = Printable(cell);
   rows_.push_back(std::move(cells));
 }
 

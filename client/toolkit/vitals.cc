@@ -11,6 +11,7 @@
 
 #include "client/toolkit/table.h"
 #include "common/base/bytes.h"
+#include "common/base/printable.h"
 #include "common/pdclient/waiter.h"
 
 namespace flotilla::toolkit {
@@ -118,7 +119,7 @@ std::string DescribeVitals(const std::vector<ServerVitals>& before,
     const auto& [name, address, vitals] = now[i];
     if (!vitals.ok()) {
       table.AddRow({name, address, "?", "?", "?", "?", "?"});
-      missing += fmt::format("! {}: {}\n", name, FromAbsl(vitals.status().message()));
+      missing += FormatLine("! {}: {}", name, FromAbsl(vitals.status().message()));
       continue;
     }
     const VitalRates rates = RatesOf(before[i].vitals, *vitals);

@@ -12,6 +12,7 @@
 #include "common/base/key_text.h"
 #include "common/base/log_queue.h"
 #include "common/base/mutex.h"
+#include "common/base/printable.h"
 #include "common/base/recent_log.h"
 
 namespace flotilla::base {
@@ -82,17 +83,23 @@ constexpr char kName[] = "flotilla";
 constexpr char kPattern[] = "%Y-%m-%dT%H:%M:%S.%eZ %L %t %s:%# %v";
 
 // It takes the place of the pattern's %v.
-class RedactedMessage final : public spdlog::custom_flag_formatter {
+class PrintableLogMessage final : public spdlog::custom_flag_formatter {
  public:
   void format(const spdlog::details::log_msg& message, const std::tm& /*time*/,
               spdlog::memory_buf_t& out) override {
-    const std::string line = Redacted({message.payload.data(), message.payload.size()});
+    const std::string line = Printable(AsLogged({message.payload.data(), message.payload.size()}));
     out.append(line.data(), line.data() + line.size());
   }
   std::unique_ptr<custom_flag_formatter> clone() const override {
-    return std::make_unique<RedactedMessage>();
+    return std::make_unique<PrintableLogMessage>();
   }
 };
+
+std::unique_ptr<spdlog::formatter> NewTextFormatter() {
+  auto formatter = std::make_unique<spdlog::pattern_formatter>(spdlog::pattern_time_type::utc);
+  formatter->add_flag<PrintableLogMessage>('v').set_pattern(kPattern);
+  return formatter;
+}
 
 // Only InitLogging writes it.
 bool& Redacts() {
@@ -104,7 +111,7 @@ std::shared_ptr<spdlog::logger> FindOrMakeLogger() {
   if (std::shared_ptr<spdlog::logger> found = spdlog::get(kName)) return found;
   auto logger =
       std::make_shared<spdlog::logger>(kName, std::make_shared<spdlog::sinks::stderr_sink_mt>());
-  logger->set_pattern(kPattern, spdlog::pattern_time_type::utc);
+  logger->set_formatter(NewTextFormatter());
   logger->set_level(spdlog::level::warn);
   spdlog::register_logger(logger);
   return logger;
@@ -130,10 +137,7 @@ absl::Status InitLogging(const LogOptions& options) {
     }
     spdlog::logger* const logger = Logger();
     logger->sinks() = {sink, std::make_shared<RecentLog>()};
-    auto formatter = std::make_unique<spdlog::pattern_formatter>(spdlog::pattern_time_type::utc);
-    if (options.redacts) formatter->add_flag<RedactedMessage>('v');
-    formatter->set_pattern(kPattern);
-    logger->set_formatter(std::move(formatter));
+    logger->set_formatter(NewTextFormatter());
     Redacts() = options.redacts;
     logger->set_level(*level);
     logger->flush_on(spdlog::level::info);

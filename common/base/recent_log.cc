@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/base/log.h"
+#include "common/base/printable.h"
 
 namespace flotilla::base {
 namespace {
@@ -26,8 +27,9 @@ RecentLog::Lines RecentLog::Get() const {
 
 void RecentLog::log(const spdlog::details::log_msg& message) {
   const auto time = std::chrono::floor<std::chrono::milliseconds>(message.time.time_since_epoch());
-  auto line = std::make_shared<const Line>(Line{
-      time.count(), message.level, AsLogged({message.payload.data(), message.payload.size()})});
+  auto line = std::make_shared<const Line>(
+      Line{time.count(), message.level,
+           Printable(AsLogged({message.payload.data(), message.payload.size()}))});
   MutexLock lock(mutex_);
   bytes_ += BytesOf(*line);
   lines_.push_back(std::move(line));

@@ -29,6 +29,23 @@ def bundle(cluster, *options, code=0):
         return {member.name.split("/", 1)[1]: archive.extractfile(member).read() for member in archive}
 
 
+class NamesTest(unittest.TestCase):
+    def test_names_stay_on_their_line_in_output_and_logs(self):
+        cluster = self.enterContext(harness.Cluster(stores=1))
+        name = "east\r\nSECOND\x1b[2J"
+        texts = []
+        for command in (("store", "label", 1, f"room={name}"), ("placement", "rule", "set", name, "--role", "learner", "--on", "room!=a"),
+                        ("placement", "rule", "list"), ("store", "list"), ("store", "show", 1), ("audit",), ("status",),
+                        ("placement", "rule", "delete", name)):
+            result = cluster.run(*command, code=None)
+            texts += result.stdout, result.stderr
+        log = cluster.pds[0].log.read_text()
+        for text in *texts, log:
+            self.assertNotRegex(text, "(?m)\x1b|^SECOND")
+        for text in "".join(texts), log:
+            self.assertIn(r"east\r\nSECOND\x1b[2J", text)
+
+
 class BundleTest(unittest.TestCase):
     def test_it_names_a_slow_disk_and_a_hot_key_and_hides_keys_on_request(self):
         disk = harness.DiskModel(pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())), covers_log=True)

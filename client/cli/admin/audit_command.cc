@@ -13,6 +13,7 @@
 #include "client/toolkit/region_facts.h"
 #include "client/toolkit/table.h"
 #include "common/base/bytes.h"
+#include "common/base/printable.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::cli {
@@ -120,7 +121,7 @@ class AuditCommand final : public ResultCommand {
                                   : admin.AuditLog(limit_, 0, with_writes_);
       if (absl::IsUnavailable(log.status()) || absl::IsDeadlineExceeded(log.status())) {
         if (!std::exchange(is_waiting, true))
-          console.err << "waiting for PD: " << log.status().message() << "\n";
+          console.err << FormatLine("waiting for PD: {}", FromAbsl(log.status().message()));
         continue;
       }
       RETURN_IF_ERROR(log.status());

@@ -17,6 +17,7 @@
 #include "client/cli/option_values.h"
 #include "client/toolkit/table.h"
 #include "common/base/bytes.h"
+#include "common/base/printable.h"
 #include "common/base/status_macros.h"
 #include "common/config/address.h"
 #include "common/tls/certificate_authority.h"
@@ -173,8 +174,8 @@ class CertCommand final : public ResultCommand {
     const std::string expires = DateOf(expiry_);
     const client::TlsFiles admin = TlsFilesOf(directory_, "admin");
     const std::string server = fmt::format(
-        "--security.ca {0} --security.cert {1}/ROLE.pem --security.key {1}/ROLE-key.pem", admin.ca,
-        directory_);
+        "--security.ca {0} --security.cert {1}/ROLE.pem --security.key {1}/ROLE-key.pem",
+        ShellWord(admin.ca), ShellWord(directory_));
     const std::string usage = fmt::format(
         "\nThey are valid until {}{}, and for servers at {}.\n"
         "All servers and clients need {}. Only this command needs {}: keep it safe.\n"
@@ -186,8 +187,9 @@ class CertCommand final : public ResultCommand {
         "All on this machine:\n"
         "  flotilla up --certs {} --data DIR\n",
         expires, ends_with_authority_ ? ", when their authority expires" : "",
-        fmt::join(hosts_, ", "), admin.ca, KeyPath(directory_, "ca"), server, admin.ca, admin.cert,
-        admin.key, directory_);
+        Printable(fmt::to_string(fmt::join(hosts_, ", "))), Printable(admin.ca),
+        Printable(KeyPath(directory_, "ca")), server, ShellWord(admin.ca), ShellWord(admin.cert),
+        ShellWord(admin.key), ShellWord(directory_));
     return {{{"ca", admin.ca},
              {"expires", expires},
              {"hosts", hosts_},

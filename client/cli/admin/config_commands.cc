@@ -13,6 +13,7 @@
 #include "client/cli/option_values.h"
 #include "client/toolkit/region_facts.h"
 #include "client/toolkit/table.h"
+#include "common/base/printable.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::cli {
@@ -148,8 +149,8 @@ class OneSchedulerCommand : public ResultCommand {
     request.set_name(before.name());
     ASSIGN_OR_RETURN(const Scheduler after, admin.steering().SetScheduler(std::move(request)));
     return Result{toolkit::SchedulerToJson(after),
-                  fmt::format("{} was {}, is {}\n", after.name(), toolkit::PauseText(before),
-                              toolkit::PauseText(after))};
+                  FormatLine("{} was {}, is {}", after.name(), toolkit::PauseText(before),
+                             toolkit::PauseText(after))};
   }
 
  private:
@@ -195,10 +196,10 @@ class SchedulerResumeCommand final : public OneSchedulerCommand {
 
 class SchedulerWhyCommand final : public OneSchedulerCommand {
   absl::StatusOr<Result> RunWith(client::Admin&, const Scheduler& scheduler) override {
-    std::string text = fmt::format("{} is {}, and has created {} since the PD leader was elected\n",
-                                   scheduler.name(), toolkit::PauseText(scheduler),
-                                   toolkit::Counted(scheduler.operators_made(), "operator"));
-    if (!scheduler.diagnosis().empty()) text += scheduler.diagnosis() + "\n";
+    std::string text = FormatLine("{} is {}, and has created {} since the PD leader was elected",
+                                  scheduler.name(), toolkit::PauseText(scheduler),
+                                  toolkit::Counted(scheduler.operators_made(), "operator"));
+    if (!scheduler.diagnosis().empty()) text += FormatLine("{}", scheduler.diagnosis());
     return Result{toolkit::SchedulerToJson(scheduler), std::move(text)};
   }
 };

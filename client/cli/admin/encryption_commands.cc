@@ -12,6 +12,7 @@
 #include "client/toolkit/encryption_report.h"
 #include "client/toolkit/table.h"
 #include "common/base/bytes.h"
+#include "common/base/printable.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::cli {
@@ -63,9 +64,9 @@ Result DescribeEncryption(const toolkit::EncryptionReport& report,
   }
   if (failures.size() < report.size()) result.text = table.Take();
   for (const std::string& warning : toolkit::EncryptionWarnings(report, state)) {
-    result.text += "note: " + warning + "\n";
+    result.text += FormatLine("note: {}", warning);
   }
-  result.complaint = fmt::format("{}", fmt::join(failures, "\nflotilla: "));
+  result.complaint = fmt::format("{}", fmt::join(failures, "\n"));
   return result;
 }
 
@@ -117,8 +118,8 @@ class RetireCommand final : public ResultCommand {
       if (busy == 0 || no_wait_) return Conclude(DescribeEncryption(report, state), report, busy);
       if (context.clock.Now() >= next_progress) {
         next_progress = context.clock.Now() + kProgressInterval;
-        context.console.err << fmt::format(
-            "flotilla: {} left on {}{}\n", toolkit::HumanBytes(bytes),
+        context.console.err << FormatLine(
+            "flotilla: {} left on {}{}", toolkit::HumanBytes(bytes),
             toolkit::Counted(busy, "server"),
             has_problems ? "; `flotilla encryption status` shows a problem" : "");
       }

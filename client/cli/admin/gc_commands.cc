@@ -13,6 +13,7 @@
 #include "client/toolkit/table.h"
 #include "client/toolkit/tidb_keys.h"
 #include "common/base/coding.h"
+#include "common/base/printable.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::cli {
@@ -90,23 +91,23 @@ Json DescribeUnresolved(client::Admin& admin, const Console& console, const gc::
 
 std::string GcModeText(const GcStatus& status) {
   if (status.tidb_since_ms() != 0) {
-    return fmt::format("automatic GC is suspended since {} UTC, when TiDB registered; lag {}\n",
-                       toolkit::UtcText(status.tidb_since_ms()),
-                       toolkit::HumanSeconds(static_cast<int64_t>(status.lag_ms() / 1000)));
+    return FormatLine("automatic GC is suspended since {} UTC, when TiDB registered; lag {}",
+                      toolkit::UtcText(status.tidb_since_ms()),
+                      toolkit::HumanSeconds(static_cast<int64_t>(status.lag_ms() / 1000)));
   }
   if (!status.automatic()) return "automatic GC is off (gc.automatic)\n";
   const std::string retention =
       toolkit::HumanSeconds(static_cast<int64_t>(status.retention_ms() / 1000));
   if (!status.has_txn_data()) {
-    return fmt::format("automatic GC is idle, no store reports transactional data; retention {}\n",
-                       retention);
+    return FormatLine("automatic GC is idle, no store reports transactional data; retention {}",
+                      retention);
   }
   if (status.application().yields_for_ms() != 0) {
-    return fmt::format("automatic GC yields to an application; lag {}\n",
-                       toolkit::HumanSeconds(static_cast<int64_t>(status.lag_ms() / 1000)));
+    return FormatLine("automatic GC yields to an application; lag {}",
+                      toolkit::HumanSeconds(static_cast<int64_t>(status.lag_ms() / 1000)));
   }
-  return fmt::format("automatic GC is on; retention {}, lag {}\n", retention,
-                     toolkit::HumanSeconds(static_cast<int64_t>(status.lag_ms() / 1000)));
+  return FormatLine("automatic GC is on; retention {}, lag {}", retention,
+                    toolkit::HumanSeconds(static_cast<int64_t>(status.lag_ms() / 1000)));
 }
 
 // Appends to `result` what keeps old versions for longer than the retention.
@@ -120,20 +121,20 @@ void DescribeGcObstacles(client::Admin& admin, const Console& console, const GcS
   result.json["notes"] = Json::array();
   for (const toolkit::GcNote& note : toolkit::FindGcNotes(status)) {
     result.json["notes"].push_back({{"cause", note.cause}, {"text", note.text}});
-    text += note.text + "\n";
+    text += FormatLine("{}", note.text);
   }
   result.json["held_keyspaces"] = Json::array();
   for (const gc::v1::Hold& hold : status.holds()) {
     Json json{{"id", hold.keyspace_id()}};
     toolkit::AddUint64(json, "txn_safe_point", hold.timestamp());
     result.json["held_keyspaces"].push_back(std::move(json));
-    text += fmt::format("a barrier or reader holds the keyspace with id {} at {} ({})\n",
-                        hold.keyspace_id(), hold.timestamp(),
-                        toolkit::GcTimeText(hold.timestamp(), status.now()));
+    text += FormatLine("a barrier or reader holds the keyspace with id {} at {} ({})",
+                       hold.keyspace_id(), hold.timestamp(),
+                       toolkit::GcTimeText(hold.timestamp(), status.now()));
   }
   if (status.round_point() != 0) {
-    text += fmt::format("waiting for locks before {} to be resolved in {}:\n", status.round_point(),
-                        toolkit::Counted(status.unresolved_count(), "key range"));
+    text += FormatLine("waiting for locks before {} to be resolved in {}:", status.round_point(),
+                       toolkit::Counted(status.unresolved_count(), "key range"));
   }
   Json ranges = Json::array();
   for (const gc::v1::Range& range : status.unresolved()) {
@@ -146,8 +147,8 @@ void DescribeGcObstacles(client::Admin& admin, const Console& console, const GcS
     stores.push_back({{"store", store.id()},
                       {"regions_waiting", store.regions_waiting()},
                       {"stalled_ms", store.stalled_ms()}});
-    text += fmt::format("store {} is collecting, {} waiting\n", store.id(),
-                        toolkit::Counted(store.regions_waiting(), "region"));
+    text += FormatLine("store {} is collecting, {} waiting", store.id(),
+                       toolkit::Counted(store.regions_waiting(), "region"));
   }
   result.json["collecting"] = std::move(stores);
   result.text += text.empty() ? "nothing holds garbage collection back\n" : text;
@@ -203,13 +204,13 @@ class GcRunCommand final : public ResultCommand {
     const uint64_t point = run.txn_safe_point();
     if (!patience_.is_none()) RETURN_IF_ERROR(Await(context, admin->gc(), point));
     Result result{{{"done", !patience_.is_none()}},
-                  fmt::format("{} up to {} ({} UTC)\n",
-                              patience_.is_none() ? "collecting garbage" : "collected garbage",
-                              point, toolkit::UtcText(client::UnixTimeOf(point).count()))};
+                  FormatLine("{} up to {} ({} UTC)",
+                             patience_.is_none() ? "collecting garbage" : "collected garbage",
+                             point, toolkit::UtcText(client::UnixTimeOf(point).count()))};
     toolkit::AddUint64(result.json, "safe_point", point);
     if (!run.blocker().empty()) {
       result.json["blocker"] = run.blocker();
-      result.text += fmt::format("held back by {}\n", run.blocker());
+      result.text += FormatLine("held back by {}", run.blocker());
     }
     return result;
   }
@@ -309,9 +310,9 @@ class BarrierSetCommand final : public ResultCommand {
     ASSIGN_OR_RETURN(const pdpb::GCBarrierInfo barrier, admin->gc().SetBarrier(wanted));
     return Result{
         BarrierToJson(barrier),
-        fmt::format("barrier {} is at {} ({}) and expires {}\n", BarrierName(barrier),
-                    barrier.barrier_ts(), toolkit::GcTimeText(barrier.barrier_ts(), status.now()),
-                    toolkit::BarrierExpiryText(barrier))};
+        FormatLine("barrier {} is at {} ({}) and expires {}", BarrierName(barrier),
+                   barrier.barrier_ts(), toolkit::GcTimeText(barrier.barrier_ts(), status.now()),
+                   toolkit::BarrierExpiryText(barrier))};
   }
 
   std::string id_;
@@ -331,8 +332,8 @@ class BarrierDeleteCommand final : public ResultCommand {
     ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
     ASSIGN_OR_RETURN(const std::string id, toolkit::FromText(id_, toolkit::ByteForm::kEscaped));
     ASSIGN_OR_RETURN(const pdpb::GCBarrierInfo barrier, admin->gc().DeleteBarrier(id));
-    return Result{BarrierToJson(barrier), fmt::format("deleted barrier {}, which was at {}\n",
-                                                      BarrierName(barrier), barrier.barrier_ts())};
+    return Result{BarrierToJson(barrier), FormatLine("deleted barrier {}, which was at {}",
+                                                     BarrierName(barrier), barrier.barrier_ts())};
   }
 
   std::string id_;

@@ -12,6 +12,7 @@
 #include "client/toolkit/byte_text.h"
 #include "client/toolkit/table.h"
 #include "common/auth/directory.h"
+#include "common/base/printable.h"
 #include "common/base/status_macros.h"
 #include "common/config/value.h"
 
@@ -90,9 +91,8 @@ class GrantCommand final : public ResultCommand {
     }
     ASSIGN_OR_RETURN(const auth::v1::RightsChange change, scope_.ToChange(context, name_, right));
     RETURN_IF_ERROR(ChangeRights(context, change));
-    return Result{GrantChangeToJson(change),
-                  fmt::format("{} has the right {} on {}\n", name_, right_,
-                              auth::TextOf(change.grant().scope()))};
+    return Result{GrantChangeToJson(change), FormatLine("{} has the right {} on {}", name_, right_,
+                                                        auth::TextOf(change.grant().scope()))};
   }
 
   std::string name_;
@@ -125,8 +125,8 @@ class RevokeCommand final : public ResultCommand {
     ASSIGN_OR_RETURN(const auth::v1::RightsChange change,
                      scope_.ToChange(context, name_, auth::v1::RIGHT_NONE));
     RETURN_IF_ERROR(ChangeRights(context, change));
-    return Result{GrantChangeToJson(change), fmt::format("revoked the grant of {} on {}\n", name_,
-                                                         auth::TextOf(change.grant().scope()))};
+    return Result{GrantChangeToJson(change), FormatLine("revoked the grant of {} on {}", name_,
+                                                        auth::TextOf(change.grant().scope()))};
   }
 
   absl::StatusOr<Result> RevokeCertificate(CommandContext& context) const {
@@ -146,7 +146,7 @@ class RevokeCommand final : public ResultCommand {
     }
     RETURN_IF_ERROR(ChangeRights(context, change));
     return Result{{{"serial", certificate.serial()}},
-                  fmt::format("revoked the certificate {}\n", certificate.serial())};
+                  FormatLine("revoked the certificate {}", certificate.serial())};
   }
 
   // openssl prints "serial=0A1B" and "0a:1b".
@@ -210,12 +210,12 @@ class AccessShowCommand final : public ResultCommand {
       // `flotilla token list` has these.
       if (revoked.serial().size() == auth::kDigestDigits) continue;
       json["revoked"].push_back(revoked.serial());
-      text += fmt::format("the certificate {} is revoked\n", revoked.serial());
+      text += FormatLine("the certificate {} is revoked", revoked.serial());
     }
     json["deleted_users"] = Json::array();
     for (const std::string& name : state.head().deleted_users()) {
       json["deleted_users"].push_back(name);
-      text += fmt::format("the certificates of the deleted user {} are refused\n", name);
+      text += FormatLine("the certificates of the deleted user {} are refused", name);
     }
     if (!json["grants"].empty() || !json["roles"].empty()) text += "\n" + table.Take();
     return Result{std::move(json), std::move(text)};
@@ -240,7 +240,7 @@ class AccessRoleCommand final : public ResultCommand {
         static_cast<auth::v1::Role>(auth::ParseRole(role_).value_or(auth::Role::kNone)));
     RETURN_IF_ERROR(ChangeRights(context, std::move(change)));
     return Result{{{"name", name_}, {"role", role_}},
-                  fmt::format("{} has the role {}\n", name_, role_)};
+                  FormatLine("{} has the role {}", name_, role_)};
   }
 
   std::string name_;

@@ -20,6 +20,7 @@
 #include "common/base/bytes.h"
 #include "common/base/history_keyspace.h"
 #include "common/base/key_group.h"
+#include "common/base/printable.h"
 #include "common/base/status_macros.h"
 #include "flotilla/client/scan_iterator.h"
 #include "flotilla/client/txn_client.h"
@@ -141,8 +142,8 @@ class KeyspaceCreateCommand final : public ResultCommand {
       RETURN_IF_ERROR(SwitchHistory(context, name_, /*is_on=*/true).status());
     }
     return Result{KeyspaceToJson(keyspace),
-                  fmt::format("created keyspace {} with id {}, partitioned by {}\n",
-                              keyspace.name(), keyspace.id(), PartitioningText(keyspace))};
+                  FormatLine("created keyspace {} with id {}, partitioned by {}", keyspace.name(),
+                             keyspace.id(), PartitioningText(keyspace))};
   }
 
   std::string name_;
@@ -167,10 +168,10 @@ class KeyspaceHistoryCommand final : public ResultCommand {
     const bool is_on = state_ == "on";
     ASSIGN_OR_RETURN(const keyspacepb::KeyspaceMeta keyspace, SwitchHistory(context, name_, is_on));
     return Result{KeyspaceToJson(keyspace),
-                  is_on ? fmt::format("keyspace {} has history now\n", name_)
-                        : fmt::format("the history of keyspace {} ends within seconds, or when no "
-                                      "backup, log or mirror needs it any more\n",
-                                      name_)};
+                  is_on ? FormatLine("keyspace {} has history now", name_)
+                        : FormatLine("the history of keyspace {} ends within seconds, or when no "
+                                     "backup, log or mirror needs it any more",
+                                     name_)};
   }
 
   std::string name_;
@@ -209,8 +210,8 @@ class KeyspaceDeleteCommand final : public ResultCommand {
     const bool waits = !patience_.is_none();
     if (waits) RETURN_IF_ERROR(AwaitPurge(context, *admin, deleted.version()));
     json["done"] = waits;
-    return Result{std::move(json), fmt::format("deleted keyspace {}{}\n", what,
-                                               waits ? "" : "; stores are removing them")};
+    return Result{std::move(json), FormatLine("deleted keyspace {}{}", what,
+                                              waits ? "" : "; stores are removing them")};
   }
 
   // Counted by the stores, so that the user notices if this is the wrong keyspace.

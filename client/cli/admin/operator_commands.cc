@@ -10,6 +10,7 @@
 #include "client/cli/command.h"
 #include "client/cli/option_values.h"
 #include "client/toolkit/table.h"
+#include "common/base/printable.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::cli {
@@ -61,8 +62,8 @@ class OperatorListCommand final : public ResultCommand {
     return Result{
         OperatorsToJson(found.running()),
         found.running().empty()
-            ? fmt::format("no operators{} are running; `flotilla scheduler why NAME` prints why\n",
-                          OfRegion(region_))
+            ? FormatLine("no operators{} are running; `flotilla scheduler why NAME` prints why",
+                         OfRegion(region_))
             : table.Take()};
   }
 
@@ -95,7 +96,7 @@ class OperatorHistoryCommand final : public ResultCommand {
     Result result{OperatorsToJson(found.ended()), table.Take()};
     if (found.ended().empty()) {
       result.text =
-          fmt::format("no operators{} have finished under this PD leader\n", OfRegion(region_));
+          FormatLine("no operators{} have finished under this PD leader", OfRegion(region_));
     }
     if (has_more) NoteLimit(result, limit_);
     return result;
@@ -127,13 +128,13 @@ class OperatorShowCommand final : public ResultCommand {
 
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     ASSIGN_OR_RETURN(const Operator op, FindOperator(context, id_));
-    std::string text = fmt::format("operator {}: {} of region {}, {}{}\n", op.id(), op.desc(),
-                                   op.region_id(), client::StatusText(op.status()),
-                                   op.end_reason().empty() ? "" : ": " + op.end_reason());
-    if (!op.reason().empty()) text += fmt::format("because {}\n", op.reason());
+    std::string text = FormatLine("operator {}: {} of region {}, {}{}", op.id(), op.desc(),
+                                  op.region_id(), client::StatusText(op.status()),
+                                  op.end_reason().empty() ? "" : ": " + op.end_reason());
+    if (!op.reason().empty()) text += FormatLine("because {}", op.reason());
     for (int i = 0; i < op.steps_size(); ++i) {
       const bool is_done = i < static_cast<int>(op.steps_done());
-      text += fmt::format("{}{}\n", is_done ? "  done  " : "        ", op.steps(i));
+      text += FormatLine("{}{}", is_done ? "  done  " : "        ", op.steps(i));
     }
     return Result{toolkit::OperatorToJson(op), std::move(text)};
   }
@@ -165,8 +166,8 @@ class OperatorCancelCommand final : public ResultCommand {
     ASSIGN_OR_RETURN(const Operator op, admin->steering().Cancel(RegionId(region)));
     return Result{
         toolkit::OperatorToJson(op),
-        fmt::format("cancelled {} of region {}; {} of {} completed, not rolled back\n", op.desc(),
-                    op.region_id(), op.steps_done(), toolkit::Counted(op.steps_size(), "step"))};
+        FormatLine("cancelled {} of region {}; {} of {} completed, not rolled back", op.desc(),
+                   op.region_id(), op.steps_done(), toolkit::Counted(op.steps_size(), "step"))};
   }
 
   uint64_t id_ = 0;

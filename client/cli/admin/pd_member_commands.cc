@@ -9,6 +9,7 @@
 #include "client/cli/command.h"
 #include "client/toolkit/cluster_health.h"
 #include "client/toolkit/table.h"
+#include "common/base/printable.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::cli {
@@ -100,7 +101,7 @@ class PdMemberRemoveCommand final : public ResultCommand {
     const bool waits = !patience_.is_none();
     if (waits) RETURN_IF_ERROR(AwaitGone(context, members, id, name));
     return Result{MemberChangeToJson(detail, waits),
-                  fmt::format("{} {} PD\n", name, waits ? "has left" : "is leaving")};
+                  FormatLine("{} {} PD", name, waits ? "has left" : "is leaving")};
   }
 
   absl::Status AwaitGone(CommandContext& context, client::PdMembers& members, uint64_t id,
@@ -135,7 +136,7 @@ class PdTransferLeaderCommand final : public ResultCommand {
     const bool waits = !patience_.is_none();
     if (waits) RETURN_IF_ERROR(AwaitLeader(context, members, id));
     return Result{MemberChangeToJson(detail, waits),
-                  fmt::format("{} {} PD\n", detail.member().name(), waits ? "leads" : "will lead")};
+                  FormatLine("{} {} PD", detail.member().name(), waits ? "leads" : "will lead")};
   }
 
   // Retried while another member is the leader: the transfer message may be lost.

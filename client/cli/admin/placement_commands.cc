@@ -12,6 +12,7 @@
 #include "client/sdk/key_codec.h"
 #include "client/toolkit/table.h"
 #include "common/base/bytes.h"
+#include "common/base/printable.h"
 #include "common/base/status_macros.h"
 #include "common/base/text_input.h"
 
@@ -168,9 +169,9 @@ class RuleSetCommand final : public ResultCommand {
   static std::string Describe(const PlacementRule& rule, const std::vector<PlacementRule>& before) {
     for (const PlacementRule& old : before) {
       if (RuleName(old) != RuleName(rule)) continue;
-      return fmt::format("rule {} was {}, is {}\n", RuleName(rule), RuleText(old), RuleText(rule));
+      return FormatLine("rule {} was {}, is {}", RuleName(rule), RuleText(old), RuleText(rule));
     }
-    return fmt::format("rule {} is new: {}\n", RuleName(rule), RuleText(rule));
+    return FormatLine("rule {} is new: {}", RuleName(rule), RuleText(rule));
   }
 
   const CLI::App* root_ = nullptr;
@@ -208,7 +209,7 @@ class RuleDeleteCommand final : public ResultCommand {
                                         RuleText(*rule), RuleName(*rule))));
     RETURN_IF_ERROR(admin->steering().DeletePlacementRule(group_, id_));
     return Result{{{"deleted", RuleToJson(*rule)}},
-                  fmt::format("deleted rule {}: {}\n", RuleName(*rule), RuleText(*rule))};
+                  FormatLine("deleted rule {}: {}", RuleName(*rule), RuleText(*rule))};
   }
 
   std::string id_;

@@ -13,6 +13,7 @@
 #include "client/cli/command.h"
 #include "client/cli/option_values.h"
 #include "client/sdk/region_change.h"
+#include "common/base/printable.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::cli {
@@ -160,7 +161,7 @@ class SteerCommand : public ResultCommand {
       text += fmt::format("  {:<6}  region {} on stores {}\n", when, region->region().id(),
                           PeersText(*region));
     }
-    if (!note.empty()) text += "note: " + note + "\n";
+    if (!note.empty()) text += FormatLine("note: {}", note);
     return {std::move(json), std::move(text)};
   }
 

@@ -12,6 +12,7 @@
 #include "client/cli/command.h"
 #include "client/cli/option_values.h"
 #include "client/toolkit/restart_check.h"
+#include "common/base/printable.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::cli {
@@ -20,8 +21,8 @@ namespace {
 using toolkit::Objections;
 
 std::string Verdict(std::string_view yes, std::string_view no, const Objections& objections) {
-  std::string text = fmt::format("{}\n", objections.empty() ? yes : no);
-  for (const std::string& objection : objections) text += fmt::format("  {}\n", objection);
+  std::string text = FormatLine("{}", objections.empty() ? yes : no);
+  for (const std::string& objection : objections) text += FormatLine("  {}", objection);
   return text;
 }
 
@@ -133,7 +134,7 @@ class UpgradeCheckCommand final : public WaitingCheck {
     ASSIGN_OR_RETURN(const auto options, admin.steering().Options());
     const Objections objections = toolkit::CheckUpgrade(state, stores(), members);
     const toolkit::WayBack way = toolkit::CheckWayBack(state, options);
-    std::string text = fmt::format("cluster version {}\n", state.version) +
+    std::string text = FormatLine("cluster version {}", state.version) +
                        Verdict("all servers can be upgraded, one after the other",
                                "a rolling upgrade cannot begin now:", objections) +
                        Verdict(fmt::format("the way back to release {} is open", way.release),

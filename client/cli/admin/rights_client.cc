@@ -8,6 +8,7 @@
 #include "client/sdk/pd_call.h"
 #include "client/toolkit/byte_text.h"
 #include "common/auth/rights.h"
+#include "common/base/printable.h"
 #include "common/base/status_macros.h"
 #include "common/tls/guard.h"
 
@@ -99,16 +100,16 @@ absl::StatusOr<Result> DeliverCertificate(CommandContext& context, const UserCer
   RETURN_IF_ERROR(WriteCertificate(issued));
   const client::TlsFiles files = TlsFilesOf(issued.directory, issued.user);
   const std::string expires = DateOf(certificate.expires_at());
-  return Result{
-      {{"user", issued.user},
-       {"serial", certificate.serial()},
-       {"expires", expires},
-       {"ca", files.ca},
-       {"cert", files.cert},
-       {"key", files.key}},
-      fmt::format("issued the certificate {} for {}, valid until {}. To use it:\n"
-                  "  export FLOTILLA_CA={} FLOTILLA_CERT={} FLOTILLA_KEY={}\n",
-                  certificate.serial(), issued.user, expires, files.ca, files.cert, files.key)};
+  return Result{{{"user", issued.user},
+                 {"serial", certificate.serial()},
+                 {"expires", expires},
+                 {"ca", files.ca},
+                 {"cert", files.cert},
+                 {"key", files.key}},
+                fmt::format("issued the certificate {} for {}, valid until {}. To use it:\n"
+                            "  export FLOTILLA_CA={} FLOTILLA_CERT={} FLOTILLA_KEY={}\n",
+                            certificate.serial(), Printable(issued.user), expires,
+                            ShellWord(files.ca), ShellWord(files.cert), ShellWord(files.key))};
 }
 
 Json GrantToJson(const auth::v1::Grant& grant) {

@@ -20,6 +20,7 @@
 #include "client/toolkit/feed_text.h"
 #include "client/toolkit/table.h"
 #include "common/base/bytes.h"
+#include "common/base/printable.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::cli {
@@ -155,19 +156,18 @@ toolkit::Outage OutageOf(const CommandContext& context, Session& session,
 
 std::string OutageText(const toolkit::Outage& outage, size_t all_regions) {
   if (outage.regions() == 0) return "";
-  std::string text = fmt::format("Unavailable: no reads or writes in {} of {}\n", outage.regions(),
-                                 toolkit::Counted(all_regions, "region"));
+  std::string text = FormatLine("Unavailable: no reads or writes in {} of {}", outage.regions(),
+                                toolkit::Counted(all_regions, "region"));
   for (const toolkit::KeySpaces::Range& range : outage.ranges) text += "  " + range.ToText() + "\n";
   if (outage.has_more_ranges) text += "  and more: `flotilla region list --all` has all ranges\n";
   if (!outage.no_quorum.empty()) {
-    text +=
-        fmt::format("Restart store{} {}. Only if their disks are lost, use `flotilla recover`.\n",
-                    outage.stores.size() == 1 ? "" : "s", fmt::join(outage.stores, ", "));
+    text += FormatLine("Restart store{} {}. Only if their disks are lost, use `flotilla recover`.",
+                       outage.stores.size() == 1 ? "" : "s", fmt::join(outage.stores, ", "));
   }
   if (!outage.no_leader.empty()) {
-    text += fmt::format(
-        "Check the network between the stores of region {}, and their logs and disks.\n",
-        outage.no_leader.front());
+    text +=
+        FormatLine("Check the network between the stores of region {}, and their logs and disks.",
+                   outage.no_leader.front());
   }
   return text + "\n";
 }
@@ -199,8 +199,8 @@ Result DescribeCluster(const toolkit::ClusterState& state, const toolkit::Outage
     text += toolkit::LastBackupText(*state.backups) + "\n" + toolkit::MirrorsText(*state.backups);
   }
   if (problems.empty()) text += "all is well\n";
-  for (const std::string& problem : problems) text += "! " + problem + "\n";
-  for (const std::string& note : notes) text += "note: " + note + "\n";
+  for (const std::string& problem : problems) text += FormatLine("! {}", problem);
+  for (const std::string& note : notes) text += FormatLine("note: {}", note);
   return {std::move(json), std::move(text),
           problems.empty() ? ExitCode::kOk : ExitCode::kUnhealthy};
 }
@@ -253,8 +253,9 @@ class StatusCommand final : public ResultCommand {
     auto state = toolkit::CollectClusterState(session, watch.NextScope());
     if (state.ok()) ObserveStores(context, session, watch, *state, asked_at);
     const std::string error(FromAbsl(state.status().message()));
-    Result look = state.ok() ? DescribeCluster(*state, OutageOf(context, session, *state))
-                             : Result{{{"healthy", false}, {"error", error}}, "! " + error + "\n"};
+    Result look = state.ok()
+                      ? DescribeCluster(*state, OutageOf(context, session, *state))
+                      : Result{{{"healthy", false}, {"error", error}}, FormatLine("! {}", error)};
     look.json["at_ms"] = now_ms;
     if (context.console.json) return toolkit::DumpJson(std::move(look.json)) + "\n";
     const std::string how = context.console.out_is_terminal

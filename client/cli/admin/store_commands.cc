@@ -15,6 +15,7 @@
 #include "client/cli/command.h"
 #include "client/cli/option_values.h"
 #include "client/toolkit/table.h"
+#include "common/base/printable.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::cli {
@@ -108,7 +109,7 @@ class StoreShowCommand final : public OneStoreCommand {
   static std::string ToText(const StoreDetail& store) {
     std::string text;
     const auto line = [&text](std::string_view name, const std::string& value) {
-      text += fmt::format("{:<10}{}\n", name, value.empty() ? "none" : value);
+      text += FormatLine("{:<10}{}", name, value.empty() ? "none" : value);
     };
     const bool is_heard = store.silent_ms() >= 0;
     line("store", std::to_string(store.store().id()));
@@ -272,9 +273,9 @@ class StoreDrainCommand final : public OneStoreCommand {
                                                      std::string(status.message()), undo));
     }
     return Result{{{"store", id()}, {"done", waits}, {"replicas", before.peers()}},
-                  fmt::format("store {} {} of {}, and stays in the cluster; {}\n", id(),
-                              waits ? "is drained" : "is being drained",
-                              toolkit::Counted(before.peers(), "replica"), undo)};
+                  FormatLine("store {} {} of {}, and stays in the cluster; {}", id(),
+                             waits ? "is drained" : "is being drained",
+                             toolkit::Counted(before.peers(), "replica"), undo)};
   }
 
   absl::Status AwaitEmpty(CommandContext& context, client::Steering& steering,
@@ -333,9 +334,9 @@ absl::Status WarnOfLastInZone(Console& console, client::Steering& steering,
       }
     }
     if (others.contains(zone_of(leaving)) || others.size() >= rule.count()) continue;
-    console.err << fmt::format(
+    console.err << FormatLine(
         "warning: no other store with {0}={1} takes replicas, so regions will have several in one "
-        "{0}, and may stop if that fails\n",
+        "{0}, and may stop if that fails",
         label, zone_of(leaving));
     break;
   }
@@ -375,11 +376,11 @@ class StoreRemoveCommand final : public OneStoreCommand {
     const std::string replicas = toolkit::Counted(peers, "replica");
     return Result{
         {{"store", id()}, {"cancelled", cancel_}, {"done", cancel_ || waits}, {"replicas", peers}},
-        cancel_ ? fmt::format("store {} is in service again, with {}\n", id(), replicas)
+        cancel_ ? FormatLine("store {} is in service again, with {}", id(), replicas)
         : waits
-            ? fmt::format("store {} has left the cluster; {} moved\n", id(), replicas)
-            : fmt::format(
-                  "store {} is being drained of {}; `flotilla store show {}` shows the progress\n",
+            ? FormatLine("store {} has left the cluster; {} moved", id(), replicas)
+            : FormatLine(
+                  "store {} is being drained of {}; `flotilla store show {}` shows the progress",
                   id(), replicas, id())};
   }
 

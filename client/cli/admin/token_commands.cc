@@ -12,6 +12,7 @@
 #include "client/cli/option_values.h"
 #include "client/toolkit/table.h"
 #include "common/base/bytes.h"
+#include "common/base/printable.h"
 #include "common/base/status_macros.h"
 #include "common/base/text_input.h"
 #include "common/jwt/jwt.h"
@@ -105,7 +106,7 @@ class UserTokenRevokeCommand final : public ResultCommand {
     ASSIGN_OR_RETURN(*change.mutable_revoke_certificate(), Find(context));
     RETURN_IF_ERROR(ChangeRights(context, change));
     const std::string id = IdOfToken(change.revoke_certificate());
-    return Result{{{"id", id}}, fmt::format("revoked the token {}\n", id)};
+    return Result{{{"id", id}}, FormatLine("revoked the token {}", id)};
   }
 
   absl::StatusOr<auth::v1::Certificate> Find(CommandContext& context) const {
@@ -202,8 +203,8 @@ class IssuerSetCommand final : public ResultCommand {
     RETURN_IF_ERROR(issuer.has_source() ? SetFetchedIssuer(context, change)
                                         : ChangeRights(context, change));
     return Result{IssuerToJson(issuer),
-                  fmt::format("JWTs of {} for the audience {} identify the users {}:<{}>\n",
-                              issuer.url(), issuer.audience(), name_, issuer.user_claim())};
+                  FormatLine("JWTs of {} for the audience {} identify the users {}:<{}>",
+                             issuer.url(), issuer.audience(), name_, issuer.user_claim())};
   }
 
   absl::Status SetSource(auth::v1::Issuer& issuer) const {
@@ -253,7 +254,7 @@ class IssuerDeleteCommand final : public ResultCommand {
     auth::v1::RightsChange change;
     change.mutable_issuer()->set_name(name_);
     RETURN_IF_ERROR(ChangeRights(context, std::move(change)));
-    return Result{{{"name", name_}}, fmt::format("deleted issuer {}\n", name_)};
+    return Result{{{"name", name_}}, FormatLine("deleted issuer {}", name_)};
   }
 
   std::string name_;

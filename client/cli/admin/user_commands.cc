@@ -15,6 +15,7 @@
 #include "client/cli/option_values.h"
 #include "client/toolkit/table.h"
 #include "common/auth/rights.h"
+#include "common/base/printable.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::cli {
@@ -68,7 +69,7 @@ class UserCreateCommand final : public ResultCommand {
     auth::v1::RightsChange change = ChangeOf(name_);
     change.mutable_create()->mutable_groups()->Assign(groups_.begin(), groups_.end());
     RETURN_IF_ERROR(ChangeRights(context, std::move(change)));
-    Result result{{{"name", name_}, {"groups", groups_}}, fmt::format("created user {}\n", name_)};
+    Result result{{{"name", name_}, {"groups", groups_}}, FormatLine("created user {}", name_)};
     if (!issued.has_value()) return result;
     ASSIGN_OR_RETURN(Result delivered, DeliverCertificate(context, *issued));
     result.json["certificate"] = std::move(delivered.json);
@@ -130,8 +131,8 @@ class UserShowCommand final : public ResultCommand {
       if (holder.name() != name_ && std::ranges::count(user->groups(), holder.name()) == 0)
         continue;
       if (const auth::Role role = auth::RoleOf(holder); role != auth::Role::kNone) {
-        roles += fmt::format("role {}{}\n", auth::NameOf(role),
-                             holder.is_group() ? " through group " + holder.name() : "");
+        roles += FormatLine("role {}{}", auth::NameOf(role),
+                            holder.is_group() ? " through group " + holder.name() : "");
         highest = std::max(highest, role);
       }
       for (const auth::v1::Grant& grant : holder.grants()) {
@@ -187,16 +188,16 @@ class PrincipalDeleteCommand final : public ResultCommand {
     change.mutable_remove()->set_forgets_name(forgets_);
     RETURN_IF_ERROR(ChangeRights(context, std::move(change)));
     if (forgets_) RETURN_IF_ERROR(WarnOfForgottenName(context));
-    return Result{{{"name", name_}}, fmt::format("deleted {}\n", what)};
+    return Result{{{"name", name_}}, FormatLine("deleted {}", what)};
   }
 
   absl::Status WarnOfForgottenName(CommandContext& context) const {
     ASSIGN_OR_RETURN(const auth::v1::State state, LoadRights(context));
     const bool is_enforced = state.head().settings().mode() == auth::v1::Settings::ENFORCE;
-    context.console.err << fmt::format(
+    context.console.err << FormatLine(
         "flotilla: PD does not keep the name {}. A certificate with this name that is not "
         "revoked now has the grants of another user that it names{}. To keep it out, revoke it, or "
-        "create the user again without grants\n",
+        "create the user again without grants",
         name_, is_enforced ? "" : ", or all keys if it has the role client");
     return absl::OkStatus();
   }
@@ -214,7 +215,7 @@ class UserGroupCreateCommand final : public ResultCommand {
     auth::v1::RightsChange change = ChangeOf(name_);
     change.mutable_create()->set_is_group(true);
     RETURN_IF_ERROR(ChangeRights(context, std::move(change)));
-    return Result{{{"name", name_}}, fmt::format("created group {}\n", name_)};
+    return Result{{{"name", name_}}, FormatLine("created group {}", name_)};
   }
 
   std::string name_;
@@ -254,9 +255,8 @@ class UserGroupMemberCommand final : public ResultCommand {
     auth::v1::RightsChange change = ChangeOf(user_);
     joins_ ? change.set_join_group(group_) : change.set_leave_group(group_);
     RETURN_IF_ERROR(ChangeRights(context, std::move(change)));
-    return Result{
-        {{"group", group_}, {"user", user_}},
-        fmt::format("{} has {} the group {}\n", user_, joins_ ? "joined" : "left", group_)};
+    return Result{{{"group", group_}, {"user", user_}},
+                  FormatLine("{} has {} the group {}", user_, joins_ ? "joined" : "left", group_)};
   }
 
   const bool joins_;

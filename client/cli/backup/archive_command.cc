@@ -8,6 +8,7 @@
 #include "client/backup/choice.h"
 #include "client/cli/option_values.h"
 #include "client/toolkit/encryption_report.h"
+#include "common/base/printable.h"
 #include "common/base/status_macros.h"
 #include "common/crypt/ciphers.h"
 #include "spdlog/fmt/ranges.h"
@@ -126,7 +127,7 @@ absl::StatusOr<Result> ArchiveCommand::Execute(CommandContext& context) {
 
 void AddNotCarried(const std::vector<std::string>& parts, Result& result) {
   result.json["not_carried"] = parts;
-  result.text += fmt::format("not carried over: {}\n", fmt::join(parts, ", "));
+  result.text += FormatLine("not carried over: {}", fmt::join(parts, ", "));
 }
 
 }  // namespace flotilla::cli

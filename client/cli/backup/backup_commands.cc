@@ -16,6 +16,7 @@
 #include "client/cli/option_values.h"
 #include "client/toolkit/table.h"
 #include "client/toolkit/time_text.h"
+#include "common/base/printable.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::cli {
@@ -76,13 +77,13 @@ Result Describe(const Manifest& manifest) {
                                {"quotas", settings.quotas_size()},
                                {"users_and_groups", principals}};
     if (principals > 0) {
-      result.text += fmt::format(
-          "users and groups: {}; `flotilla restore --settings` creates them\n", principals);
+      result.text += FormatLine("users and groups: {}; `flotilla restore --settings` creates them",
+                                principals);
     }
   }
   const auto& left_out = manifest.contents.left_out();
   result.json["left_out"] = std::vector<std::string>(left_out.begin(), left_out.end());
-  for (const std::string& text : left_out) result.text += fmt::format("left out: {}\n", text);
+  for (const std::string& text : left_out) result.text += FormatLine("left out: {}", text);
   AddNotCarried(backup::NotCarriedBy(manifest.contents, /*with_settings=*/true), result);
   return result;
 }
@@ -190,7 +191,7 @@ class ListBackupsCommand final : public ArchiveCommand {
       toolkit::AddUint64(json, "from_timestamp", gap.first());
       toolkit::AddUint64(json, "to_timestamp", gap.last());
       log["gaps"].push_back(std::move(json));
-      text += fmt::format("  but it has a gap from {} to {}: {}\n", from, to, reason);
+      text += FormatLine("  but it has a gap from {} to {}: {}", from, to, reason);
     };
     for (const backup::v1::Gap& gap : gaps.missing) add(gap, "segments are missing");
     if (!reach.has_value()) return;

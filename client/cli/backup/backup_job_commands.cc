@@ -20,6 +20,7 @@
 #include "client/toolkit/feed_text.h"
 #include "client/toolkit/table.h"
 #include "common/backup/inventory.h"
+#include "common/base/printable.h"
 #include "common/base/status_macros.h"
 #include "common/base/utf8.h"
 #include "common/config/value.h"
@@ -56,7 +57,7 @@ class BackupLogCommand final : public ArchiveCommand {
     std::vector<std::string> older = parts(backup::Fate::kAsOfBackup);
     for (const std::string& part : parts(backup::Fate::kOnRequest)) older.push_back(part);
     Result limits{{{"only_in_backups", older}},
-                  fmt::format("only in backups: {}\n", fmt::join(older, ", "))};
+                  FormatLine("only in backups: {}", fmt::join(older, ", "))};
     AddNotCarried(parts(backup::Fate::kLeftOut), limits);
     return limits;
   }
@@ -109,7 +110,7 @@ class BackupLogCommand final : public ArchiveCommand {
                   fmt::format("The log has all earlier changes of the keys that it follows. The "
                               "same command continues it within a day. Until then old versions are "
                               "kept, unless you run `flotilla feed delete {}`.\n",
-                              name)};
+                              ShellWord(name))};
   }
 };
 
@@ -192,7 +193,7 @@ class SetScheduleCommand final : public ArchiveCommand {
         continue;
       RETURN_IF_ERROR(backup::MarkLocation(archive, same));
       return Result{{{"name", name_}, {"location", schedule.location()}, {"changed", false}},
-                    fmt::format("schedule {} is set like that already\n", name_)};
+                    FormatLine("schedule {} is set like that already", name_)};
     }
     RETURN_IF_ERROR(backup::MarkLocation(archive, schedule));
     RETURN_IF_ERROR(client::ChangeBackupJobs(admin->pd(), change));
@@ -257,7 +258,7 @@ class DeleteScheduleCommand final : public ResultCommand {
     change.set_delete_schedule(name_);
     ASSIGN_OR_RETURN(const backup::v1::GetJobsResponse before, client::GetBackupJobs(admin->pd()));
     RETURN_IF_ERROR(client::ChangeBackupJobs(admin->pd(), std::move(change)));
-    Result result{{{"name", name_}}, fmt::format("deleted schedule {}; its backups stay\n", name_)};
+    Result result{{{"name", name_}}, FormatLine("deleted schedule {}; its backups stay", name_)};
     for (const backup::v1::ScheduleState& state : before.jobs().schedules()) {
       if (state.schedule().name() != name_ || !state.schedule().has_log()) continue;
       result.text +=

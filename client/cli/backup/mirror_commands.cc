@@ -21,6 +21,7 @@
 #include "client/toolkit/time_text.h"
 #include "common/backup/inventory.h"
 #include "common/base/bytes.h"
+#include "common/base/printable.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::cli {
@@ -290,14 +291,14 @@ class PromoteCommand final : public TargetCommand {
           fmt::format("cluster {} takes writes now; it has {} commits of cluster {} up to {}\n",
                       target.id(), troubles.empty() ? "all" : "the", toolkit::PartnerText(name),
                       toolkit::TimestampText(mirror->position()));
-      for (const std::string& trouble : troubles) result.text += fmt::format("but {}\n", trouble);
+      for (const std::string& trouble : troubles) result.text += FormatLine("but {}", trouble);
       if (closed.ok()) result.text += ClosingText(name, closed) + "\n";
       if (mirror->is_copying() || !mirror->troubles().empty()) {
         result.code = context.console.Explain(
             absl::FailedPreconditionError("the standby lacks some of what its mirror covers"));
       }
       for (const std::string& part : toolkit::LeftOutBy(*mirror))
-        result.text += fmt::format("not mirrored: {}\n", part);
+        result.text += FormatLine("not mirrored: {}", part);
     }
     AddNotCarried(NeverMirrored(), result);
     return result;

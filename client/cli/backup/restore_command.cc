@@ -22,6 +22,7 @@
 #include "client/toolkit/table.h"
 #include "client/toolkit/time_text.h"
 #include "common/backup/fence.h"
+#include "common/base/printable.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::cli {
@@ -198,7 +199,7 @@ class RestoreCommand final : public ArchiveCommand {
     if (with_settings())
       status = runtime.Run(backup::ApplySettings(cluster, manifest.contents, applied_));
     result.json["settings"] = applied_;
-    for (const std::string& setting : applied_) result.text += fmt::format("set {}\n", setting);
+    for (const std::string& setting : applied_) result.text += FormatLine("set {}", setting);
     std::vector<std::string> failures;
     if (!status.ok())
       failures.push_back(std::string(status.message()) + "; --only-settings tries again");
@@ -206,7 +207,7 @@ class RestoreCommand final : public ArchiveCommand {
       failures.push_back(std::string(rights_outcome_.message()) +
                          "; --only-settings --readmit tries again");
     }
-    result.complaint = fmt::format("{}", fmt::join(failures, "\nflotilla: "));
+    result.complaint = fmt::format("{}", fmt::join(failures, "\n"));
     if (!failures.empty()) result.code = ExitCode::kFailed;
     if (with_settings() && applied_.empty() && failures.empty())
       result.text += "no setting had to change\n";
@@ -234,7 +235,7 @@ class RestoreCommand final : public ArchiveCommand {
                                          : ""));
     }
     result.json["warnings"] = warnings;
-    for (const std::string& text : warnings) result.text += fmt::format("warning: {}\n", text);
+    for (const std::string& text : warnings) result.text += FormatLine("warning: {}", text);
   }
 
   absl::StatusOr<backup::Original> Choose(CommandContext& context, backup::ThreadRuntime& runtime,
@@ -322,11 +323,11 @@ class RestoreCommand final : public ArchiveCommand {
       const auto& remarks = manifest.contents.left_out();
       result.json["not_of_that_time"] = std::vector<std::string>(remarks.begin(), remarks.end());
       for (const std::string& text : remarks)
-        result.text += fmt::format("not of that time: {}\n", text);
+        result.text += FormatLine("not of that time: {}", text);
     }
     const std::vector<std::string> lacking = LeftOutOf(manifest);
     result.json["left_out"] = lacking;
-    for (const std::string& text : lacking) result.text += fmt::format("left out: {}\n", text);
+    for (const std::string& text : lacking) result.text += FormatLine("left out: {}", text);
     if (restored.expired > 0) {
       result.text += fmt::format("left out: {} that expired since then\n",
                                  toolkit::Counted(restored.expired, "key"));

@@ -13,6 +13,7 @@
 #include "client/toolkit/feed_text.h"
 #include "client/toolkit/table.h"
 #include "client/toolkit/time_text.h"
+#include "common/base/printable.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::cli {
@@ -148,7 +149,7 @@ class CreateFeedCommand final : public ResultCommand {
     ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
     ASSIGN_OR_RETURN(position, feed::CreateNamed(admin->pd(), name_, *position));
     return Result{{{"name", name_}, {"revision", std::to_string(*position)}},
-                  fmt::format("created feed {} at {}\n", name_, toolkit::TimestampText(*position))};
+                  FormatLine("created feed {} at {}", name_, toolkit::TimestampText(*position))};
   }
 
   std::string name_;
@@ -175,7 +176,7 @@ class DeleteFeedCommand final : public ResultCommand {
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
     RETURN_IF_ERROR(feed::DeleteNamed(admin->gc(), name_));
-    return Result{{{"name", name_}}, fmt::format("deleted feed {}\n", name_)};
+    return Result{{{"name", name_}}, FormatLine("deleted feed {}", name_)};
   }
 
   std::string name_;

@@ -20,6 +20,7 @@
 #include "client/toolkit/vitals.h"
 #include "common/base/bytes.h"
 #include "common/base/key_text.h"
+#include "common/base/printable.h"
 #include "common/base/status_macros.h"
 #include "common/pdclient/leader_finder.h"
 #include "common/pdclient/waiter.h"
@@ -294,8 +295,9 @@ class BundleCommand final : public ResultCommand {
     if (state.ok()) {
       if (redacts_) HideKeysAndJobErrors(*state);
       for (const std::string& problem : toolkit::FindProblems(*state))
-        text += "! " + problem + "\n";
-      for (const std::string& note : toolkit::FindNotes(*state)) text += "note: " + note + "\n";
+        text += FormatLine("! {}", problem);
+      for (const std::string& note : toolkit::FindNotes(*state))
+        text += FormatLine("note: {}", note);
     }
     if (redacts_) text = RedactedLines(text);
     text += (text.empty() ? "" : "\n") + (redacts_ ? RedactedLines(vitals) : vitals);
@@ -331,7 +333,7 @@ class ServersCommand final : public ResultCommand {
     const bool all_answer =
         std::ranges::all_of(servers, [](const auto& one) { return one.vitals.ok(); });
     std::string text;
-    for (const auto& finding : state.health.findings()) text += "! " + finding.text() + "\n";
+    for (const auto& finding : state.health.findings()) text += FormatLine("! {}", finding.text());
     text += (text.empty() ? "" : "\n") + toolkit::DescribeVitals(before, servers);
     return Result{{{"servers", toolkit::VitalsToJson(servers)}},
                   std::move(text),

@@ -13,6 +13,7 @@
 #include "client/cli/local/local_cluster.h"
 #include "client/toolkit/cluster_health.h"
 #include "common/base/bytes.h"
+#include "common/base/printable.h"
 #include "common/base/status_macros.h"
 #include "common/errors/errors.h"
 
@@ -111,7 +112,7 @@ absl::Status ClusterStarter::Start(std::optional<int> stores, const LocalWeb& we
     if (web.process().pid != 0) notes_.push_back("Its console is at " + web.url());
     return absl::FailedPreconditionError(
         fmt::format("{} is in use: its cluster is running; `flotilla down --data {}` stops it{}{}",
-                    cluster_->plan().directory, cluster_->plan().directory,
+                    cluster_->plan().directory, ShellWord(cluster_->plan().directory),
                     notes_.empty() ? "" : ". ", fmt::join(notes_, "; ")));
   }
   all_started_ = true;
@@ -176,11 +177,11 @@ void ClusterStarter::NoteRemoved(LocalProcess& process, bool is_replaced) {
   process.pid = 0;
   std::erase(started_, process.name);
   if (context_->console.json) return;
-  context_->console.out << fmt::format("{} was {}, and {} may be deleted\n", process.name,
-                                       is_replaced
-                                           ? "declared lost: a new store is started in its place"
-                                           : "removed from the cluster: it is not started",
-                                       process.data);
+  context_->console.out << FormatLine("{} was {}, and {} may be deleted", process.name,
+                                      is_replaced
+                                          ? "declared lost: a new store is started in its place"
+                                          : "removed from the cluster: it is not started",
+                                      process.data);
 }
 
 absl::StatusOr<ClusterStarter::Members> ClusterStarter::ListMembers() {

@@ -18,6 +18,7 @@
 #include "client/cli/option_values.h"
 #include "client/toolkit/table.h"
 #include "common/base/bytes.h"
+#include "common/base/printable.h"
 #include "common/base/status_macros.h"
 #include "common/config/address.h"
 
@@ -94,10 +95,10 @@ Result DescribeStopped(const std::vector<Stopped>& stopped, std::string_view web
     } else {
       json["stopped"].push_back(std::move(entry));
     }
-    text += fmt::format("{} (pid {}) {}\n", one.name, one.pid,
-                        one.is_left      ? "was killed and still has not exited"
-                        : one.was_killed ? "did not stop in time and was killed"
-                                         : "stopped");
+    text += FormatLine("{} (pid {}) {}", one.name, one.pid,
+                       one.is_left      ? "was killed and still has not exited"
+                       : one.was_killed ? "did not stop in time and was killed"
+                                        : "stopped");
   }
   return {std::move(json), std::move(text), has_killed ? ExitCode::kFailed : ExitCode::kOk};
 }
@@ -135,8 +136,8 @@ client::TlsFiles WebTlsFiles(const LocalCluster::Plan& plan, client::TlsFiles gi
 // Reports processes that exit, until the user interrupts it.
 void WatchProcesses(CommandContext& context, LocalCluster& cluster, LocalWeb& web) {
   const auto report = [&context](const LocalProcess& dead) {
-    context.console.err << fmt::format("flotilla: {} (pid {}) has exited; its output is in {}\n",
-                                       dead.name, dead.pid, dead.log);
+    context.console.err << FormatLine("flotilla: {} (pid {}) has exited; its output is in {}",
+                                      dead.name, dead.pid, dead.log);
   };
   while (!context.processes.Pause(seconds(1))) {
     if (const LocalProcess* dead = ClusterStarter::FindDead(context.processes, cluster)) {
@@ -251,8 +252,8 @@ class UpCommand final : public ResultCommand {
       cluster = LocalCluster::Make(plan);
     } else if (cluster.ok()) {
       if (!context.console.json) {
-        context.console.out << fmt::format(
-            "{} holds a cluster of {} and {}: starting that\n", plan.directory,
+        context.console.out << FormatLine(
+            "{} holds a cluster of {} and {}: starting that", plan.directory,
             toolkit::Counted(cluster->CountOf(LocalProcess::Kind::kPd), "PD member"),
             toolkit::Counted(cluster->plan().stores, "store"));
       }
@@ -317,7 +318,8 @@ class UpCommand final : public ResultCommand {
         fmt::format("healthy: {} and {} in {}\nPD is at {}; logs are in {}/logs\n",
                     toolkit::Counted(CountRunning(cluster, LocalProcess::Kind::kPd), "PD member"),
                     toolkit::Counted(CountRunning(cluster, LocalProcess::Kind::kStore), "store"),
-                    cluster.plan().directory, cluster.pd_address(), cluster.plan().directory);
+                    Printable(cluster.plan().directory), cluster.pd_address(),
+                    Printable(cluster.plan().directory));
     Json processes = Json::array();
     for (const LocalProcess& process : cluster.processes()) {
       processes.push_back({{"name", process.name},
@@ -327,24 +329,25 @@ class UpCommand final : public ResultCommand {
       if (process.store_id == 0 || process.name == fmt::format("store-{}", process.store_id)) {
         continue;
       }
-      text += fmt::format("store {} is in {}\n", process.store_id, process.data);
+      text += FormatLine("store {} is in {}", process.store_id, process.data);
     }
     Json json{{"healthy", true}, {"pd", cluster.pd_address()}};
     if (!notes.empty()) json["note"] = fmt::format("{}", fmt::join(notes, "; "));
     json["processes"] = std::move(processes);
     if (web.process().pid != 0) json["web"] = web.ToJson();
-    for (const std::string& note : notes) text += "note: " + note + "\n";
+    for (const std::string& note : notes) text += FormatLine("note: {}", note);
     if (!cluster.plan().certs.empty()) {
       const client::TlsFiles admin = TlsFilesOf(cluster.plan().certs, "admin");
-      text += fmt::format("it has TLS: export FLOTILLA_CA={} FLOTILLA_CERT={} FLOTILLA_KEY={}\n",
-                          admin.ca, admin.cert, admin.key);
+      text += FormatLine("it has TLS: export FLOTILLA_CA={} FLOTILLA_CERT={} FLOTILLA_KEY={}",
+                         ShellWord(admin.ca), ShellWord(admin.cert), ShellWord(admin.key));
     }
     return {std::move(json), text + web.ToText() + HowToStop(cluster) + "\n"};
   }
 
   std::string HowToStop(const LocalCluster& cluster) const {
     if (!detach_) return "Ctrl-C stops it";
-    return fmt::format("stop it with: flotilla down --data {}", cluster.plan().directory);
+    return fmt::format("stop it with: flotilla down --data {}",
+                       ShellWord(cluster.plan().directory));
   }
 
   bool is_new_ = false;  // The cluster.

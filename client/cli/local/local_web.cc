@@ -15,6 +15,7 @@
 #include "client/web/tokens.h"
 #include "client/web/web_server.h"
 #include "common/base/bytes.h"
+#include "common/base/printable.h"
 #include "common/base/status_macros.h"
 #include "common/config/address.h"
 #include "common/env/posix_file_system.h"
@@ -216,9 +217,8 @@ bool LocalWeb::TakeExit() {
 
 std::string LocalWeb::ToText() const {
   if (process_.pid == 0) return "";
-  const std::string text = fmt::format("console and HTTP API: {}\n", url());
-  return has_login() ? fmt::format("{}log in with the token in {}\n", text, admin_token_file())
-                     : text;
+  const std::string text = FormatLine("console and HTTP API: {}", url());
+  return has_login() ? text + FormatLine("log in with the token in {}", admin_token_file()) : text;
 }
 
 Json LocalWeb::ToJson() const {

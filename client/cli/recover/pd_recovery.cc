@@ -25,6 +25,7 @@
 #include "client/toolkit/time_text.h"
 #include "common/backup/inventory.h"
 #include "common/base/bytes.h"
+#include "common/base/printable.h"
 #include "common/base/status_macros.h"
 #include "flotilla/pd_recovery.pb.h"
 
@@ -206,17 +207,17 @@ std::string KeyspacesText(const PlanResponse& plan) {
 // What would be done, or was.
 Result Describe(const PdRecovery& recovery, bool is_applied) {
   const PlanResponse& plan = recovery.best().plan;
-  std::string text = fmt::format("{} at {} would become the only PD member of cluster {}\n",
-                                 plan.member().name(), recovery.best().address, plan.cluster_id());
-  text += fmt::format("  metadata:    from {}\n", SourceText(plan));
-  if (plan.keyspaces_size() > 0) text += fmt::format("  keyspaces:   {}\n", KeyspacesText(plan));
+  std::string text = FormatLine("{} at {} would become the only PD member of cluster {}",
+                                plan.member().name(), recovery.best().address, plan.cluster_id());
+  text += FormatLine("  metadata:    from {}", SourceText(plan));
+  if (plan.keyspaces_size() > 0) text += FormatLine("  keyspaces:   {}", KeyspacesText(plan));
   text += fmt::format("  new ids:     start at {}\n", toolkit::WithCommas(plan.limits().next_id()));
   text += fmt::format("  timestamps:  start at {} UTC\n",
                       toolkit::UtcText(plan.limits().timestamp_ms()));
   Json given_up = Json::array();
   for (const auto& member : plan.given_up()) {
     given_up.push_back({{"name", member.name()}, {"address", member.address()}});
-    text += fmt::format("  to remove:   {} at {}\n", member.name(), member.address());
+    text += FormatLine("  to remove:   {} at {}", member.name(), member.address());
   }
   Json stores = Json::array();
   toolkit::Table table({">STORE", "ADDRESS", "HAS REPORTED"});
@@ -326,9 +327,9 @@ class PdRecoverCommand final : public ResultCommand {
   static Result Report(const PdRecovery& recovery) {
     const PlanResponse& plan = recovery.best().plan;
     std::string text =
-        fmt::format("{} leads PD of cluster {}\n", plan.member().name(), plan.cluster_id());
+        FormatLine("{} leads PD of cluster {}", plan.member().name(), plan.cluster_id());
     for (const PdRecovery::Candidate& other : recovery.others()) {
-      text += fmt::format("{} joins it\n", other.plan.member().name());
+      text += FormatLine("{} joins it", other.plan.member().name());
     }
     text +=
         "next: start stores that have stopped; start the other members of PD with empty data "

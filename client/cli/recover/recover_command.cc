@@ -21,6 +21,7 @@
 #include "client/cli/recover/recovery_plan.h"
 #include "client/toolkit/table.h"
 #include "common/base/bytes.h"
+#include "common/base/printable.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::cli {
@@ -382,7 +383,7 @@ class RecoverCommand final : public ResultCommand {
     } else if (may_be_lost.ok()) {
       text += "nothing was changed; --apply does it\n";
     } else {
-      text += fmt::format("--apply would be refused now: {}\n", FromAbsl(may_be_lost.message()));
+      text += FormatLine("--apply would be refused now: {}", FromAbsl(may_be_lost.message()));
     }
     return {{{"applied", false},
              {"sound_regions", plan.sound},

@@ -11,12 +11,12 @@
 #include <vector>
 
 #include "absl/algorithm/container.h"
-#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "client/toolkit/table.h"
 #include "common/base/check.h"
+#include "common/base/printable.h"
 
 namespace flotilla::web {
 namespace {
@@ -126,14 +126,6 @@ constexpr Advice kAdvice[] = {
 // Counts that are older than this are shown with their age.
 constexpr int64_t kMaxFreshPlanSeconds = 5;
 constexpr size_t kMaxHostsNamed = 5;
-
-std::string ShellWord(const std::string& text) {
-  const bool is_plain = std::all_of(text.begin(), text.end(), [](char c) {
-    return absl::ascii_isalnum(c) || std::string_view(".:,_-/").find(c) != std::string_view::npos;
-  });
-  if (is_plain) return text;
-  return absl::StrCat("'", absl::StrReplaceAll(text, {{"'", R"('\'')"}}), "'");
-}
 
 bool IsOfPd(const toolkit::Problem& problem) {
   return problem.kind == ProblemKind::kMemberDown || problem.kind == ProblemKind::kNoPdMajority;

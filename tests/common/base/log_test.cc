@@ -48,6 +48,18 @@ TEST(LogTest, LinesAtTheLevelAndAboveReachTheFile) {
   std::filesystem::remove(path);
 }
 
+TEST(LogTest, ANameCannotBeginALine) {
+  const auto path = std::filesystem::temp_directory_path() / "flotilla_log_names_test.log";
+  for (const bool redacts : {false, true}) {
+    std::filesystem::remove(path);
+    ASSERT_TRUE(InitLogging({.file = path, .redacts = redacts}).ok());
+    LOG_INFO("rule {} is new", "one\r\ntwo\x1b");
+    ASSERT_TRUE(InitLogging({}).ok());
+    EXPECT_THAT(ReadAll(path), testing::EndsWith(" rule one\\r\\ntwo\\x1b is new\n"));
+  }
+  std::filesystem::remove(path);
+}
+
 TEST(LogTest, EachLineOfJsonIsAnObject) {
   const auto path = std::filesystem::temp_directory_path() / "flotilla_json_log_test.log";
   std::filesystem::remove(path);
