@@ -58,7 +58,7 @@ constexpr std::chrono::seconds kFarewell{15};
 constexpr char kLostData[] =
     "Restore it from the same disk. The member cannot start without it, because the other members "
     "rely on its votes and acknowledgements; if it is lost, replace the member "
-    "(docs/operating/repair.md, \"A PD member that lost its data\")";
+    "(docs/operating/repair.md, 'A PD member that lost its data')";
 
 // A member that joined later uses the id of its data directory.
 MemberList ListOf(std::vector<Member> members, const std::string& self, PeerId joined_as) {

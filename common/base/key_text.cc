@@ -1,6 +1,7 @@
 #include "common/base/key_text.h"
 
 #include <algorithm>
+#include <array>
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
@@ -9,10 +10,23 @@
 namespace flotilla {
 namespace {
 
+// What is quoted after these words is a name that an operator needs, and no key.
+bool AnnouncesName(std::string_view before) {
+  return std::ranges::any_of(std::array{"certificate of ", "keyspace ", "GC barrier ", "issuer "},
+                             [before](const char* words) { return before.ends_with(words); });
+}
+
 // One key may have been cut within its quotes, so all from the first quote to the last is hidden,
 // and to the end if one is left open.
 std::string WithoutQuoted(std::string_view text) {
-  const size_t first = text.find('"');
+  size_t first = text.find('"');
+  while (first != text.npos && AnnouncesName(text.substr(0, first))) {
+    size_t end = first + 1;
+    while (end < text.size() && text[end] != '"') end += text[end] == '\\' ? 2 : 1;
+    // If the name was cut, a quote after a space may open a key.
+    if (end >= text.size() || text[end - 1] == ' ') break;
+    first = text.find('"', end + 1);
+  }
   if (first == text.npos) return std::string(text);
   size_t last = first;
   bool is_open = false;

@@ -109,8 +109,8 @@ void AddEncryption(OptionSet& options, Encryption& encryption) {
                   {uint64_t{1} << 20, uint64_t{64} << 30});
   options.Add(&encryption.redact,
               {"log.redact",
-               "Keep users' keys and values out of the log, and write no log of RocksDB. auto: if "
-               "the data are encrypted."},
+               "Keep users' keys and values out of the log, and write no log of RocksDB. auto is "
+               "the same as on."},
               {"auto", "on", "off"});
   options.AddCheck([&encryption] { return CheckEncryption(encryption); });
   options.AddWarning([&encryption]() -> std::string {

@@ -16,7 +16,7 @@ struct Encryption {
   }
   // "file", "command", "vault" or "none".
   std::string SourceInUse() const;
-  bool RedactsLogs() const { return redact == "auto" ? SourceInUse() != "none" : redact == "on"; }
+  bool RedactsLogs() const { return redact != "off"; }
 
   std::string key_file;
   std::string key_command;

@@ -18,18 +18,18 @@ const char* WayOut(const absl::Status& why) {
   }
   if (absl::IsDataLoss(why)) {
     return "The data are damaged, but other replicas are intact: replace this server as described "
-           "in docs/operating/repair.md, \"Damaged data\"";
+           "in docs/operating/repair.md, 'Damaged data'";
   }
   if (absl::IsFailedPrecondition(why)) {
     return "Stop one of the two processes as described in docs/operating/repair.md, "
-           "\"Old copies of data\"";
+           "'Old copies of data'";
   }
   // RocksDB has no code for this error, so only its text tells.
   if (absl::StrContains(why.message(), "Too many open files")) {
     return "Raise the limit of open files (ulimit -n) and restart the process: no acknowledged "
            "write is lost";
   }
-  return "Replace the disk as described in docs/operating/repair.md, \"When a disk fails\"";
+  return "Replace the disk as described in docs/operating/repair.md, 'When a disk fails'";
 }
 
 }  // namespace

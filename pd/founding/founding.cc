@@ -36,7 +36,7 @@ absl::Status Refusal(const MemberList& members, const std::string& dir, const st
       "`flotilla pd member remove ",
       members.self().name,
       "` if there is such a member; if the cluster was never in use, empty the directories of all "
-      "members (docs/operating/repair.md, \"A PD member that lost its data\"). If most members "
+      "members (docs/operating/repair.md, 'A PD member that lost its data'). If most members "
       "have lost theirs, `flotilla pd recover` recovers PD from what is left"));
 }
 

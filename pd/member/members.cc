@@ -26,7 +26,7 @@ absl::Status SupersededStatus(const Member& member, int64_t recovered_at_ms) {
       " without member ", member.name,
       ", after most members had been lost: its data are out of date, and it must not take part. "
       "Empty its data directory and start it again: it joins the recovered PD by itself "
-      "(docs/operating/repair.md, \"When most members of PD are gone\")"));
+      "(docs/operating/repair.md, 'When most members of PD are gone')"));
 }
 
 raft::ConfState Members::conf_state() const {

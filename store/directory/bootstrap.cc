@@ -223,7 +223,7 @@ constexpr char kRemedy[] =
     "It may lack votes and acknowledged writes, so the store must not start. Restore the latest "
     "directory from the same disk; or declare the store lost (flotilla store declare-lost) and "
     "start a new store with an empty directory: PD then recreates the lost replicas "
-    "(docs/operating/repair.md, \"Old copies of data\")";
+    "(docs/operating/repair.md, 'Old copies of data')";
 
 std::string GenerationPath(const std::string& dir) {
   return absl::StrCat(dir, "/", kGenerationFile);

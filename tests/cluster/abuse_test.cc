@@ -53,7 +53,9 @@ std::string CallHeaders() {
 class AbuseTest : public ::testing::Test {
  protected:
   void SetUp() override {
-    const CommandResult up = cluster_.Up({"--stores", "1", "--pds", "1"});
+    // One test reads RocksDB's log.
+    const CommandResult up =
+        cluster_.Up({"--stores", "1", "--pds", "1", "--store-flag=--log.redact=off"});
     ASSERT_EQ(up.code, 0) << up.output;
     const toolkit::Json stores = cluster_.RunJson({"store", "list"});
     ASSERT_TRUE(stores.contains("stores"));

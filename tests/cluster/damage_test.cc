@@ -142,7 +142,7 @@ TEST_F(ScrubTest, FindsDamageThatNoReadWouldFind) {
   std::fstream file(path, std::ios::in | std::ios::out | std::ios::binary);
   ASSERT_TRUE(file.seekp(-1, std::ios::end).put('\0').flush().good());
   EXPECT_TRUE(StopsSaying("scrub: " + path + " is damaged")) << LogText();
-  EXPECT_THAT(LogText(), HasSubstr("docs/operating/repair.md, \"Damaged data\""));
+  EXPECT_THAT(LogText(), HasSubstr("docs/operating/repair.md, 'Damaged data'"));
   ExpectAllDataFromTheOthers();
 }
 
@@ -174,7 +174,7 @@ TEST_F(DamageTest, ATableThatIsDamagedAndTheWayOut) {
     EXPECT_NE(check.code, 0) << check.output;
   }
   EXPECT_TRUE(StopsSaying(std::filesystem::path(path).filename())) << LogText();
-  EXPECT_THAT(LogText(), HasSubstr("docs/operating/repair.md, \"Damaged data\""));
+  EXPECT_THAT(LogText(), HasSubstr("docs/operating/repair.md, 'Damaged data'"));
   ExpectAllDataFromTheOthers();
 
   const std::string running = std::to_string(StoreAt("store-1"));

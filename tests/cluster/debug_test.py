@@ -34,7 +34,8 @@ class NamesTest(unittest.TestCase):
         cluster = self.enterContext(harness.Cluster(stores=1))
         name = "east\r\nSECOND\x1b[2J"
         texts = []
-        for command in (("store", "label", 1, f"room={name}"), ("placement", "rule", "set", name, "--role", "learner", "--on", "room!=a"),
+        for command in (("store", "label", 1, f"room={name}"),
+                        ("placement", "rule", "set", name, "--role", "learner", "--on", "room!=a"),
                         ("placement", "rule", "list"), ("store", "list"), ("store", "show", 1), ("audit",), ("status",),
                         ("placement", "rule", "delete", name)):
             result = cluster.run(*command, code=None)
@@ -47,7 +48,7 @@ class NamesTest(unittest.TestCase):
 
 
 class BundleTest(unittest.TestCase):
-    def test_it_names_a_slow_disk_and_a_hot_key_and_hides_keys_on_request(self):
+    def test_it_names_a_slow_disk_and_a_hot_key_and_hides_keys_by_default(self):
         disk = harness.DiskModel(pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())), covers_log=True)
         cluster = self.enterContext(harness.Cluster(stores=3, flags=["--store-flag=--split.hot-requests=2000"]))
         slow_id, slow = next(iter(cluster.stores_by_id().items()))
@@ -66,7 +67,7 @@ class BundleTest(unittest.TestCase):
         await_that("PD finds the slow disk", lambda: re.search(finding, cluster.run("status", code=None).stdout), 120)
         self.assertRegex(cluster.run("debug", "servers").stdout, finding)
 
-        files = bundle(cluster, "--profile", "2s")
+        files = bundle(cluster, "--with-keys", "--profile", "2s")
         self.assertRegex(files["summary.txt"].decode(),
                          rf"(?s){finding}.*the key \S*{MARKER}/.* is hot.*Store \d+ leads that region")
         self.assertIn(f'flotilla_pd_health_findings{{cause="slow_disk",server="store {slow_id}"}} 1',
@@ -81,7 +82,7 @@ class BundleTest(unittest.TestCase):
         for file in "cpu.pprof", "heap.pprof":
             self.assertIn(b"flotilla::", b"".join(content for name, content in files.items() if name.endswith(file)))
 
-        redacted = bundle(cluster, "--redact", "--profile", 0)
+        redacted = bundle(cluster, "--profile", 0)
         self.assertRegex(redacted["summary.txt"].decode(), r"is hot: .* region \d+")
         self.assertEqual(len(json.loads(redacted["cluster/regions.json"])["regions"]),
                          len(json.loads(files["cluster/regions.json"])["regions"]))
@@ -90,8 +91,19 @@ class BundleTest(unittest.TestCase):
             self.assertTrue(any(form.encode() in content.lower() for content in files.values()))
             self.assertEqual([name for name, content in redacted.items() if form.encode() in content.lower()], [])
 
+    def test_no_log_has_keys_by_default(self):
+        cluster = self.enterContext(harness.Cluster(flags=["--store-flag=--log.level=debug", "--pd-flag=--log.level=debug"]))
+        cluster.cli("kv", "put", f"{MARKER}/a", MARKER)
+        cluster.cli("region", "split", f"{MARKER}/", f"{MARKER}0")
+        # The database in the folder `log` is always empty.
+        self.assertEqual([*cluster.data.glob("*/data/LOG*"), *cluster.data.glob("*/meta/LOG*")], [])
+        texts = bundle(cluster, "--profile", 0) | {name: server.log.read_bytes() for name, server in cluster.servers.items()}
+        self.assertIn(b"split", texts["store-1"])
+        for form in MARKER[:4].lower(), MARKER[:4].encode().hex():
+            self.assertEqual([name for name, content in texts.items() if form.encode() in content.lower()], [])
+
     def test_it_hides_the_details_of_audit_entries_and_the_errors_of_backups(self):
-        cluster = self.enterContext(harness.Cluster(stores=3))
+        cluster = self.enterContext(harness.Cluster(stores=3, flags=["--pd-flag=--log.redact=off"]))
         pd, = cluster.pds
         boundary = (b"r\0\0\0" + MARKER[:4].encode() + b"\xff" + bytes(8) + b"\xf7").hex()
         harness.http(pd.port, "/pd/api/v1/regions/split", {"split_keys": [boundary]})
@@ -103,7 +115,7 @@ class BundleTest(unittest.TestCase):
         file.replace(link)
         await_that("the backup has failed", lambda: re.search(f"has failed.*{MARKER}", cluster.run("status", code=None).stdout))
         log = "servers/pd-member-pd-1/log.txt"
-        files, redacted = bundle(cluster, "--profile", 0), bundle(cluster, "--profile", 0, "--redact")
+        files, redacted = bundle(cluster, "--profile", 0, "--with-keys"), bundle(cluster, "--profile", 0, "--redact")
         for name, event, secret in ((log, "split regions", boundary), (log, "has failed", MARKER),
                                     ("summary.txt", "has failed", MARKER)):
             with self.subTest(name=name, event=event):

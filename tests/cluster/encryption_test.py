@@ -128,7 +128,7 @@ class MarkersTest(WithKeys):
                 for path, content in cluster.contents().items():
                     seen.add(kind_of(path))
                     found.update([kind_of(path)] if markers.are_in(content) else [])
-                    if options and path.parts[0] == "logs":
+                    if path.parts[0] == "logs":
                         self.assertEqual(list(filter(markers.are_in, content.splitlines())), [], path)
 
             borders = [markers.key(9 * i).hex() for i in range(8)]
@@ -173,7 +173,7 @@ class MarkersTest(WithKeys):
         expected = {"store data .sst", "store data .blob", "store data MANIFEST", "store log .log", "store snapshot .sst",
                     "store snapshot MANIFEST", "store import .pairs", "pd meta .sst", "pd log .log", "logs  .log"}
         found, _ = self.kinds_of_files_with_markers()
-        self.assertLessEqual(expected, found)
+        self.assertLessEqual(expected - {"logs  .log"}, found)
         found, seen = self.kinds_of_files_with_markers(self.option)
         self.assertLessEqual(expected, seen)
         self.assertEqual(found, set())

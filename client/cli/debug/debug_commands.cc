@@ -35,7 +35,7 @@ enum class UserKeys {
   kNone,
   // Only in the forms that Redacted hides.
   kInMessages,
-  // --redact leaves the file out.
+  // Only a bundle --with-keys has the file.
   kAnywhere,
 };
 
@@ -167,7 +167,11 @@ class BundleCommand final : public ResultCommand {
   void Declare(CLI::App& app) override {
     app.add_option("file", path_, "The .tar.gz file to write; default: flotilla-bundle-TIME.tar.gz")
         ->type_name(kFileType);
-    app.add_flag("--redact", redacts_, "Leave out the keys of users");
+    auto* const redact = app.add_flag("--redact", "Leave out the keys of users; the default");
+    app.add_flag_callback(
+           "--with-keys", [this] { redacts_ = false; },
+           "Include keys of users, such as hot keys and the boundaries of regions")
+        ->excludes(redact);
     TakeTime(app.add_option("--profile", profile_seconds_,
                             "Length of the CPU profiles, rounded up to seconds; 0: none"),
              0, 300)
@@ -175,7 +179,7 @@ class BundleCommand final : public ResultCommand {
     app.add_option("--server", further_,
                    "Also collect from this address, if PD cannot list it; may be repeated")
         ->allow_extra_args(false);
-    AddExamples(app, {"debug bundle", "debug bundle incident.tar.gz --redact --profile 30s"});
+    AddExamples(app, {"debug bundle", "debug bundle incident.tar.gz --with-keys --profile 30s"});
   }
 
   absl::StatusOr<Result> Execute(CommandContext& context) override {
@@ -312,7 +316,7 @@ class BundleCommand final : public ResultCommand {
   }
 
   std::string path_;
-  bool redacts_ = false;
+  bool redacts_ = true;
   double profile_seconds_ = 5;
   std::vector<std::string> further_;
   std::vector<std::string> missing_;

@@ -100,7 +100,7 @@ TEST(StatusCommandTest, ARedactedBundleLacksTheErrorsOfLogsAndMirrors) {
   backups.add_plans()->set_has_failing_log(true);
   backups.mutable_jobs()->add_mirrors()->add_troubles("the raw keys are not mirrored: secret");
   EXPECT_THAT(
-      cli.Run({"debug", "bundle", ::testing::TempDir() + "bundle.tar.gz", "--redact"}).out,
+      cli.Run({"debug", "bundle", ::testing::TempDir() + "bundle.tar.gz"}).out,
       AllOf(HasSubstr("has failed"), HasSubstr("are not mirrored"), Not(HasSubstr("secret"))));
 }
 

@@ -96,6 +96,13 @@ TEST(LogTest, ARedactedLogShowsNoKeyInAnyForm) {
   std::filesystem::remove(path);
 }
 
+TEST(LogTest, ARedactedLogKeepsTheNamesOfCertificatesAndKeyspaces) {
+  EXPECT_EQ(Redacted(R"(the certificate of "ann" in keyspace "shop" may not read "secret")"),
+            R"(the certificate of "ann" in keyspace "shop" may not read "?")");
+  EXPECT_EQ(Redacted(R"(key "keyspace " and "secret")"), R"(key "?")");
+  EXPECT_EQ(Redacted(R"(keyspace "sh... key "secret")"), R"(keyspace "?")");
+}
+
 TEST(LogTest, ARenamedFileIsOpenedAgainByItsName) {
   const auto path = std::filesystem::temp_directory_path() / "flotilla_log_reopen_test.log";
   const std::string renamed = path.string() + ".old";
