@@ -180,7 +180,10 @@ void CheckValue(const T& value) {
     std::string bytes;
     value.AppendBinary(bytes);
     std::string_view in = bytes;
-    CHECK_EQ(Compare(tidb::Decimal::TakeBinary(in).value(), value), 0);
+    const tidb::Decimal stored = tidb::Decimal::TakeBinary(in).value();
+    // The binary form lacks the digits that a product hides after its 31st, which are five at most.
+    CHECK_GE(stored.scale(), value.scale() <= 31 ? value.scale() : value.scale() - 5);
+    CHECK_EQ(Compare(stored, value.Round(stored.scale(), tidb::Rounding::kTowardsZero).value), 0);
     value.AppendWords(bytes);
   } else if constexpr (std::is_same_v<T, tidb::Duration>) {
     CHECK(value.precision >= 0 && value.precision <= tidb::kMaxPrecision);

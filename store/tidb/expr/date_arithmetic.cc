@@ -95,7 +95,13 @@ std::optional<Time> DateOf(Call& call, const Decimal& number) {
 
 std::optional<Time> DateOf(Call& call, Text text) {
   const TypeCode code = LooksLikeDate(text) ? TypeCode::kDate : TypeCode::kDatetime;
-  return Valid(call, ParseTime(call.context(), text, code, kMaxPrecision));
+  const std::optional<Time> time =
+      Valid(call, ParseTime(call.context(), text, code, kMaxPrecision));
+  if (!time.has_value()) return std::nullopt;
+  // TiDB's default sql_mode refuses zero parts in a string, but not in a number.
+  const Time::Fields fields = time->fields();
+  if (fields.year != 0 && fields.month != 0 && fields.day != 0) return time;
+  return Invalid(call, IncorrectValue("datetime", ToString(*time)));
 }
 
 // As in TiDB, a bad interval or an invalid date is reported, and then used as well as possible.
@@ -140,9 +146,6 @@ template <int kSign, typename Source, typename Amount>
 std::optional<std::string> ShiftAsText(Call& call, const Source& source, const Amount& amount,
                                        Text name) {
   std::optional<Time> time = DateOf(call, source);
-  if (time.has_value() && (time->fields().month == 0 || time->fields().day == 0)) {
-    return Invalid(call, IncorrectValue("datetime", ToString(*time)));
-  }
   if (time.has_value()) time = ShiftTime<kSign>(call, *time, amount, name);
   if (!time.has_value()) return std::nullopt;
   const Time::Fields fields = time->fields();

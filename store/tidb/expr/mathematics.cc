@@ -1,7 +1,6 @@
 // Rounding, powers, logarithms, trigonometry, CONV, CRC32 and RAND with a seed.
 //
-// TiDB derives some functions from others, and so do we: its LOG10(1e15) is just below 15. The
-// remaining ones come from the C library, whose last bits can differ from TiDB's.
+// TiDB derives some functions from others, and so do we: its LOG10(1e15) is just below 15.
 #include <fmt/format.h>
 #include <zlib.h>
 
@@ -11,6 +10,7 @@
 #include <numbers>
 
 #include "absl/strings/ascii.h"
+#include "store/tidb/expr/elementary.h"
 #include "store/tidb/expr/function.h"
 #include "store/tidb/value/number_text.h"
 
@@ -65,21 +65,21 @@ int64_t Sign(Call&, double x) { return static_cast<int>(x > 0) - static_cast<int
 double Pi(Call&) { return pi; }
 double Radians(Call&, double x) { return x * pi / 180; }
 double Degrees(Call&, double x) { return x * 180 / pi; }
-double Sin(Call&, double x) { return std::sin(x); }
-double Cos(Call&, double x) { return std::cos(x); }
-double Atan(Call&, double x) { return std::atan(x); }
-double Atan2(Call&, double y, double x) { return std::atan2(y, x); }
+double Sin(Call&, double x) { return elementary::Sin(x); }
+double Cos(Call&, double x) { return elementary::Cos(x); }
+double Atan(Call&, double x) { return elementary::Atan(x); }
+double Atan2(Call&, double y, double x) { return elementary::Atan2(y, x); }
 
 std::optional<double> Sqrt(Call&, double x) {
   return x < 0 ? std::nullopt : std::optional(std::sqrt(x));
 }
 
 std::optional<double> Asin(Call&, double x) {
-  return std::fabs(x) > 1 ? std::nullopt : std::optional(std::asin(x));
+  return std::fabs(x) > 1 ? std::nullopt : std::optional(elementary::Asin(x));
 }
 
 std::optional<double> Acos(Call&, double x) {
-  return std::fabs(x) > 1 ? std::nullopt : std::optional(pi / 2 - std::asin(x));
+  return std::fabs(x) > 1 ? std::nullopt : std::optional(pi / 2 - elementary::Asin(x));
 }
 
 std::nullopt_t NoLogarithm(Call& call) {
@@ -89,30 +89,31 @@ std::nullopt_t NoLogarithm(Call& call) {
 
 std::optional<double> Ln(Call& call, double x) {
   if (x <= 0) return NoLogarithm(call);
-  return std::log(x);
+  return elementary::Log(x);
 }
 
 std::optional<double> Log(Call& call, double base, double x) {
   if (base <= 0 || base == 1 || x <= 0) return NoLogarithm(call);
-  return std::log(x) / std::log(base);
+  return elementary::Log(x) / elementary::Log(base);
 }
 
 std::optional<double> Log10(Call& call, double x) {
   if (x <= 0) return NoLogarithm(call);
-  return std::log(x) * std::numbers::log10e;
+  return elementary::Log(x) * std::numbers::log10e;
 }
 
 std::optional<double> Log2(Call& call, double x) {
   if (x <= 0) return NoLogarithm(call);
   int exponent = 0;
   const double mantissa = std::frexp(x, &exponent);
+  if (mantissa == 0.5) return exponent - 1;
   // Apart from the sum, so that no compiler fuses the two roundings into one.
-  const double fraction = std::log(mantissa) * std::numbers::log2e;
+  const double fraction = elementary::Log(mantissa) * std::numbers::log2e;
   return exponent + fraction;
 }
 
 double Exp(Call& call, double x) {
-  const double result = std::exp(x);
+  const double result = elementary::Exp(x);
   if (!std::isfinite(result)) {
     call.context().Fail(
         SqlError::OutOfRange("DOUBLE", fmt::format("exp({})", call.argument(0).Describe())));
@@ -121,32 +122,14 @@ double Exp(Call& call, double x) {
 }
 
 double Cot(Call& call, double x) {
-  const double tangent = std::tan(x);
+  const double tangent = elementary::Tan(x);
   if (tangent != 0 && std::isfinite(1 / tangent)) return 1 / tangent;
   call.context().Fail(SqlError::OutOfRange("DOUBLE", fmt::format("cot({})", FormatReal(x))));
   return 0;
 }
 
-// Whole exponents are applied by squaring, which rounds at the same steps as TiDB.
-double Power(double base, double exponent) {
-  if (std::fabs(exponent) == 0.5 && base > 0) {
-    return exponent > 0 ? std::sqrt(base) : 1 / std::sqrt(base);
-  }
-  if (exponent != std::trunc(exponent) || std::fabs(exponent) >= 0x1p63) {
-    return std::pow(base, exponent);
-  }
-  double product = 1;
-  double square = base;
-  for (auto bits = static_cast<uint64_t>(std::fabs(exponent)); bits != 0; bits >>= 1) {
-    if ((bits & 1) != 0) product *= square;
-    square *= square;
-  }
-  if (!std::isnormal(product)) return std::pow(base, exponent);
-  return exponent < 0 ? 1 / product : product;
-}
-
 double Pow(Call& call, double base, double exponent) {
-  const double result = Power(base, exponent);
+  const double result = elementary::Pow(base, exponent);
   if (!std::isfinite(result)) {
     call.context().Fail(SqlError::OutOfRange(
         "DOUBLE", fmt::format("pow({}, {})", FormatReal(base), FormatReal(exponent))));

@@ -82,6 +82,13 @@ class Decimal::Wide {
     return result;
   }
 
+  // Hides the digits after `declared_scale`.
+  static Result Declare(Result result, int declared_scale) {
+    result.value.hidden_digits_ =
+        static_cast<uint8_t>(std::max(result.value.scale_ - declared_scale, 0));
+    return result;
+  }
+
  private:
   static int DigitsOf(const mpz_class& value) {
     // GMP's count may be one too high.
@@ -171,6 +178,8 @@ std::optional<Decimal> Decimal::TakeBinary(std::string_view& in) {
 }
 
 void Decimal::AppendBinary(std::string& out, int precision) const {
+  if (hidden_digits_ != 0) [[unlikely]]
+    return Round(declared_scale(), Rounding::kTowardsZero).value.AppendBinary(out, precision);
   precision = std::max(integer_digits() + scale_, std::clamp(precision, 1, kMaxDigits));
   const std::string all = Digits(precision);
   std::string_view digits = all;
@@ -191,7 +200,7 @@ void Decimal::AppendWords(std::string& out) const {
   std::string_view digits = all;
   std::array<uint32_t, kWords> buffer = {};
   for (int i = 0; i < words; ++i) buffer[i] = TakeDigits(digits, kWordDigits);
-  out += {static_cast<char>(before_point), static_cast<char>(scale_),
+  out += {static_cast<char>(before_point), static_cast<char>(declared_scale()),
           static_cast<char>(shown_scale_), static_cast<char>(is_negative_)};
   out.append(reinterpret_cast<const char*>(buffer.data()), sizeof buffer);
 }
@@ -279,6 +288,7 @@ double Decimal::ToDouble() const {
 std::string Decimal::ToExactString() const {
   std::string text = Digits(scale_ + 1);
   if (scale_ != 0) text.insert(text.size() - scale_, 1, '.');
+  text.resize(text.size() - hidden_digits_);
   return is_negative_ ? "-" + text : text;
 }
 
@@ -299,18 +309,20 @@ int Compare(const Decimal& a, const Decimal& b) {
 
 Decimal::Result Add(const Decimal& a, const Decimal& b) {
   const int scale = std::max(a.scale_, b.scale_);
+  const int declared = std::max(a.declared_scale(), b.declared_scale());
   const uint8_t shown = std::max(a.shown_scale_, b.shown_scale_);
   const std::optional<Uint128> x = a.NarrowAt(scale);
   const std::optional<Uint128> y = b.NarrowAt(scale);
   if (!x.has_value() || !y.has_value() || (*x | *y) >> 127 != 0) [[unlikely]] {
-    return Decimal::Wide::Fit(Decimal::Wide::At(a, scale) + Decimal::Wide::At(b, scale), scale,
-                              shown);
+    return Decimal::Wide::Declare(
+        Decimal::Wide::Fit(Decimal::Wide::At(a, scale) + Decimal::Wide::At(b, scale), scale, shown),
+        declared);
   }
   Decimal sum = a.is_negative_ == b.is_negative_ ? Decimal(a.is_negative_, *x + *y, scale)
                 : *x >= *y                       ? Decimal(a.is_negative_, *x - *y, scale)
                                                  : Decimal(b.is_negative_, *y - *x, scale);
   sum.shown_scale_ = shown;
-  return {sum};
+  return Decimal::Wide::Declare({sum}, declared);
 }
 
 Decimal::Result Multiply(const Decimal& a, const Decimal& b) {
@@ -324,26 +336,31 @@ Decimal::Result Multiply(const Decimal& a, const Decimal& b) {
     product.shown_scale_ = static_cast<uint8_t>(shown);
     return {product};
   }
-  const int kept = std::min(scale, kMaxProductScale);
-  return Decimal::Wide::Fit(
-      Decimal::Wide::At(a, a.scale_) * Decimal::Wide::At(b, b.scale_) / PowerOfTen(scale - kept),
-      kept, shown);
+  const int kept = std::min(scale, WordsFor(kMaxProductScale) * kWordDigits);
+  return Decimal::Wide::Declare(
+      Decimal::Wide::Fit(Decimal::Wide::At(a, a.scale_) * Decimal::Wide::At(b, b.scale_) /
+                             PowerOfTen(scale - kept),
+                         kept, shown),
+      kMaxProductScale);
 }
 
 Decimal::Result Divide(const Decimal& a, const Decimal& b, int added_digits) {
   const int shown = std::min(a.shown_scale_ + added_digits, Decimal::kMaxScale);
   if (a.is_zero()) return {Decimal(false, 0, shown)};
   // The quotient has whole words, and at least those of both fractions.
-  const int scale = kWordDigits * std::max(WordsFor(a.scale_) + WordsFor(b.scale_),
-                                           WordsFor(a.scale_ + b.scale_ + added_digits));
+  const int scale =
+      kWordDigits * std::max(WordsFor(a.scale_) + WordsFor(b.scale_),
+                             WordsFor(a.declared_scale() + b.declared_scale() + added_digits));
   return Decimal::Wide::Fit(Decimal::Wide::At(a, scale + b.scale_) / Decimal::Wide::At(b, b.scale_),
                             scale, shown);
 }
 
 Decimal::Result Remainder(const Decimal& a, const Decimal& b) {
   const int scale = std::max(a.scale_, b.scale_);
-  return Decimal::Wide::Fit(Decimal::Wide::At(a, scale) % Decimal::Wide::At(b, scale), scale,
-                            std::max(a.shown_scale_, b.shown_scale_));
+  return Decimal::Wide::Declare(
+      Decimal::Wide::Fit(Decimal::Wide::At(a, scale) % Decimal::Wide::At(b, scale), scale,
+                         std::max(a.shown_scale_, b.shown_scale_)),
+      std::max(a.declared_scale(), b.declared_scale()));
 }
 
 }  // namespace flotilla::store::tidb

@@ -60,7 +60,7 @@ class Decimal {
   std::optional<Int128> IntegerPart() const;
   // Of the shown digits.
   double ToDouble() const;
-  // With all digits that it holds. ToString has the shown ones.
+  // With all digits but the hidden ones. ToString has the shown ones.
   std::string ToExactString() const;
 
   friend int Compare(const Decimal& a, const Decimal& b);
@@ -77,6 +77,7 @@ class Decimal {
   Decimal(bool is_negative, Uint128 magnitude, int scale);
   // The magnitude at a scale that is not below its own, if 128 bits hold it.
   std::optional<Uint128> NarrowAt(int scale) const;
+  int declared_scale() const { return scale_ - hidden_digits_; }
   // All digits, with leading zeros up to `width`.
   std::string Digits(int width) const;
 
@@ -86,6 +87,9 @@ class Decimal {
   bool is_negative_ = false;
   uint8_t scale_ = 0;
   uint8_t shown_scale_ = 0;
+  // TiDB ends a product at the 31st digit, but keeps the rest of that word. Comparisons and
+  // arithmetic use these last digits of `scale_`; text and the binary form lack them.
+  uint8_t hidden_digits_ = 0;
 };
 
 struct Decimal::Result {

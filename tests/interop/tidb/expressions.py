@@ -63,12 +63,10 @@ ROWS_AFTER_ERROR = 10
 KNOWN = [
     # Row by row, as within CONV, TiDB evaluates bases and divisors first, so a null one hides what the first argument raises.
     r"^conv\([^\n]*=NULL.*pushed: +(error|NULL \[warning).*above: +NULL",
-    # TiDB loses the sign of the angle if the quotient of two negative numbers underflows.
-    r"^atan2\(.*pushed: +'-3\.141592653589793'.*above: +'3\.141592653589793'",
-    # Stores cut a product at 31 digits after the point. TiDB shows no more, but some of its functions see the others.
+    # TiDB cuts the factors of a product that needs more than nine words. Stores cut only the product.
     r"^[^\n]+\((d65 \* d\w+|d\w+ \* d65)\)",
-    # TiDB computes with a date such as 2004-00-00 as if it were 2003-11-30, and warns. MySQL and the stores give null.
-    r"^date_(add|sub)\(.*pushed: +[^\n]*Incorrect datetime value: '\d+-(00|\d\d-00)",
+    # Stores give null for a string such as '2004-00-00', as TiDB does with NO_ZERO_DATE. These tests run without that mode.
+    r"^date_(add|sub)\(.*pushed: +[^\n]*Incorrect datetime value: '(0000-|\d+-(00|\d\d-00))",
     # A null interval hides what a malformed date raises, and TiDB makes either an error or a warning of text after a day.
     r"^date_(add|sub)\([^\n]*=NULL.*pushed: +NULL\n",
     r"^date_(add|sub)\(.*strconv\.Atoi",

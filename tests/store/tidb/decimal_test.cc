@@ -32,7 +32,10 @@ mpq_class Exact(std::string text) {
   return mpz_class(text, 10) * Unit(static_cast<int>(scale));
 }
 
-mpq_class Exact(const Decimal& decimal) { return Exact(decimal.ToExactString()); }
+// Rounding to its own scale reveals the hidden digits of a product.
+mpq_class Exact(const Decimal& decimal) {
+  return Exact(decimal.Round(decimal.scale()).value.ToExactString());
+}
 
 mpq_class Truncated(const mpq_class& value, int scale) {
   return mpz_class(value / Unit(scale)) * Unit(scale);
@@ -85,7 +88,7 @@ TEST(DecimalTest, ArithmeticAgreesWithFractions) {
     EXPECT_EQ(Compare(a, b) <=> 0, cmp(x, y) <=> 0);
     ExpectResult(Add(a, b), x + y, scale);
     ExpectResult(Add(a, a.Negated()), 0, a.scale());
-    ExpectResult(Multiply(a, b), x * y, std::min(a.scale() + b.scale(), 31));
+    ExpectResult(Multiply(a, b), x * y, std::min(a.scale() + b.scale(), 36));
     if (b.is_zero()) continue;
     ExpectResult(Remainder(a, b), x - y * Truncated(x / y, 0), scale);
     const int words =
@@ -207,6 +210,22 @@ TEST(DecimalTest, QuotientHoldsMoreThanItShows) {
   EXPECT_EQ(quotient.ToDouble(), 0.6667);
   EXPECT_EQ(ToString(Multiply(quotient, DecimalOf("3")).value), "2.0000");
   EXPECT_EQ(ToString(quotient.Round(6).value), "0.666667");
+}
+
+TEST(DecimalTest, AProductComputesWithFiveDigitsThatItsTextLacks) {
+  const Decimal product =
+      Multiply(DecimalOf("1.000000000000000001"), DecimalOf("1.000000000000000003")).value;
+  const Decimal text = DecimalOf("1.0000000000000000040000000000000");
+  EXPECT_EQ(product.ToExactString(), text.ToExactString());
+  EXPECT_EQ(Add(product, Decimal()).value.ToExactString(), text.ToExactString());
+  EXPECT_GT(Compare(product, text), 0);
+  const Decimal rest = Add(product, text.Negated()).value;
+  EXPECT_EQ(ToString(Multiply(rest, DecimalOf("1000000")).value),
+            "0." + std::string(29, '0') + "3");
+  std::string key, key_of_text;
+  product.AppendBinary(key);
+  text.AppendBinary(key_of_text);
+  EXPECT_EQ(key, key_of_text);
 }
 
 TEST(DecimalTest, IntegersConvertUpTo127Bits) {

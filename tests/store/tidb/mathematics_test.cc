@@ -97,6 +97,23 @@ TEST(MathematicsTest, FunctionsOfTwoDoubles) {
   }
 }
 
+// The values are those of Go's package math on x86-64. The C library has other last digits.
+TEST(MathematicsTest, TheLastDigitsAreTidbs) {
+  const auto number = [](const char* name, std::vector<Argument> arguments) {
+    return std::stod(Evaluate(name, std::move(arguments)));
+  };
+  EXPECT_EQ(number("Sin", {Real(46.51)}), 0.57605138817207324);
+  EXPECT_EQ(number("Cos", {Real(0.7)}), 0.76484218728448838);
+  EXPECT_EQ(number("Cos", {Real(6.027448831586952e19)}), 0.00011342773657745789);
+  EXPECT_EQ(number("Cot", {Real(46.51)}), 1 / -0.70472460006948356);
+  EXPECT_EQ(number("Asin", {Real(0.66)}), 0.72081876087008956);
+  EXPECT_EQ(number("Atan1Arg", {Real(46.51)}), 1.5492988864894319);
+  EXPECT_EQ(number("Atan2Args", {Real(0.66), Real(-1)}), 2.558219646595937);
+  EXPECT_EQ(number("Log1Arg", {Real(43.45)}), 3.7716108517114009);
+  EXPECT_EQ(number("Exp", {Real(22)}), 3584912846.1315913);
+  EXPECT_EQ(number("Pow", {Real(0.7), Real(0.66)}), 0.79025036737691579);
+}
+
 TEST(MathematicsTest, ConvReadsAPrefixAndNegativeBasesAreSigned) {
   const std::tuple<const char*, int64_t, int64_t, const char*> cases[] = {
       {" +fFz", 16, 2, "11111111"},

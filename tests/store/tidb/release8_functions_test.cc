@@ -43,6 +43,18 @@ TEST(Release8FunctionsTest, DateArithmetic) {
             "-00:30:00");
 }
 
+TEST(Release8FunctionsTest, ADateWithZeroPartsIsNullOnlyAsAString) {
+  const auto next_day = [](const char* sig, const Argument& date) {
+    return Evaluate(sig, {date, Int(1), Text("DAY")});
+  };
+  EXPECT_EQ(next_day("AddDateIntInt", Int(20040000)).substr(0, 24), "2003-12-01, warning 1292");
+  EXPECT_EQ(next_day("AddDateDecimalInt", Dec("20040200")).substr(0, 24),
+            "2004-02-01, warning 1292");
+  for (const char* date : {"2004-00-00", "2004-02-00", "0000-01-01"}) {
+    EXPECT_EQ(next_day("AddDateStringInt", Text(date)).substr(0, 18), "NULL, warning 1292") << date;
+  }
+}
+
 TEST(Release8FunctionsTest, CaseAndIntegerDivision) {
   EXPECT_EQ(Evaluate("UpperUTF8", {Text("Straße é")}), "STRAßE É");
   EXPECT_EQ(Evaluate("LowerUTF8", {Text("ÀΣ")}), "àσ");
