@@ -266,8 +266,14 @@ class Mirrorer {
   void NameLeft(const std::map<std::string, v1::KeySet>& in_target) {
     std::map<uint32_t, std::string> names;
     for (const auto& [id, set] : in_target) names[set.keyspace_id()] = set.keyspace();
+    // One of a keyspace's two sets may be mirrored again while the other keeps its old keys.
+    std::set<std::string> behind;
     for (const auto& [id, set] : sets_) {
-      if (!gone_.contains(id) && set.copy().has_value()) names.erase(set.copy()->keyspace_id());
+      if (!gone_.contains(id) && !set.copy().has_value()) behind.insert(set.set().keyspace());
+    }
+    for (const auto& [id, set] : sets_) {
+      if (gone_.contains(id) || behind.contains(set.set().keyspace())) continue;
+      names.erase(set.copy()->keyspace_id());
     }
     for (v1::Mirror::Copy& left : std::exchange(*record_.mutable_left(), {})) {
       left.set_set(names[left.keyspace_id()]);
