@@ -150,7 +150,7 @@ TEST_F(DamageTest, ALogThatIsDamagedInTheMiddle) {
   const std::string path = LargestIn("log/segments", ".log");
   Damage(path);
   cluster_.Up();
-  EXPECT_TRUE(StopsSaying("open the log engine in " + Dir("log"))) << LogText();
+  EXPECT_TRUE(StopsSaying(path + " is damaged at offset")) << LogText();
   ExpectAllDataFromTheOthers();
 }
 
