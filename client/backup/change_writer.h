@@ -40,7 +40,7 @@ class ChangeWriter {
   // Adds a deletion for each key that the target has in the event's range. To erase the range at
   // once would be faster, but a promotion might then come before the rows that replace it.
   StatusTask DeleteRange(const feed::v1::Event& event);
-  // Batches are faster than key groups, and enough while nobody can read the keys.
+  // Batches are faster than key groups, and suffice while the keys are fenced against reads.
   StatusTask Flush(bool keeps_groups);
   // Deletes the keys at once, with their old versions, and not in a transaction.
   StatusTask Erase(const KeyRange& range) const;
