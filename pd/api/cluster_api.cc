@@ -214,6 +214,9 @@ void ClusterApi::Ping(const liveness::v1::PingRequest& request,
                         request.health().symptoms().wall_ms());
   }
   response->set_agreed_ms(state->AgreedMillis());
+  if (response->agreed_ms() == 0) {
+    response->set_once_agreed_ms(MustRead(store_->reader().Cluster()).agreed_ms());
+  }
   std::move(done)(absl::OkStatus());
 }
 

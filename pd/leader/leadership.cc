@@ -320,6 +320,9 @@ void Leadership::AddCallbacks(const std::shared_ptr<LeaderState>& state,
         CHECK(held != nullptr) << "a timestamp was requested after the leadership ended";
         meta::v1::Command command;
         command.mutable_save_tso_limit()->set_limit_ms(limit_ms);
+        if (held->version.load() >= kNewestClusterVersion) {
+          command.mutable_save_tso_limit()->set_agreed_ms(held->AgreedMillis());
+        }
         store->Propose(
             held->term, std::move(command),
             [held, done = std::move(done)](absl::StatusOr<meta::v1::Result> result) mutable {

@@ -178,6 +178,7 @@ MetaCommands::ResultOr MetaCommands::Do(const meta::v1::SaveTsoLimit& command) {
   // A leader lowers its own limit before a hand-over.
   if (command.limit_ms() > cluster.tso_limit_ms() || VersionOf(cluster) >= kNewestClusterVersion) {
     cluster.set_tso_limit_ms(command.limit_ms());
+    if (command.agreed_ms() != 0) cluster.set_agreed_ms(command.agreed_ms());
     Put(kClusterKey, cluster);
   }
   return meta::v1::Result();

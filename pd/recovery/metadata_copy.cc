@@ -43,6 +43,7 @@ absl::StatusOr<std::map<std::string, meta::v1::Snapshot>> ReadByKind(const MetaR
 std::string WithoutLimits(meta::v1::ClusterMeta cluster) {
   cluster.clear_next_id();
   cluster.clear_tso_limit_ms();
+  cluster.clear_agreed_ms();
   cluster.clear_next_keyspace_id();
   cluster.clear_etcd_revision();
   return cluster.SerializeAsString();

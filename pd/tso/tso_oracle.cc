@@ -154,10 +154,11 @@ bool TsoOracle::TryAllocate(uint32_t count, absl::StatusOr<Timestamp>& result) {
 }
 
 int64_t TsoOracle::WantedLimit() {
-  // Renewed when half of the window is used, so that no request waits while requests keep coming.
+  // Renewed when a third of the window is used, so that no request waits while requests keep
+  // coming.
   const int64_t window_ms =
       last_look_ < hands_over_until_ ? std::min(window_ms_, kHandOverWindowMs) : window_ms_;
-  if (is_held_ || saving_ || limit_ms_ - physical_ms() > window_ms / 2) return 0;
+  if (is_held_ || saving_ || limit_ms_ - physical_ms() > window_ms * 2 / 3) return 0;
   saving_ = true;
   return physical_ms() + window_ms;
 }

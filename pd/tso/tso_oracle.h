@@ -28,8 +28,9 @@
 namespace flotilla::pd {
 
 // How far ahead of the timestamps the limit is saved in production. A new leader's first timestamp
-// is at most so far ahead of the last one of the old leader.
-inline constexpr int64_t kTsoWindowMs = 3000;
+// is at most so far ahead of the last one of the old leader. An election takes about as long, so
+// the new leader does not date its first commits ahead of the clock.
+inline constexpr int64_t kTsoWindowMs = 1500;
 // Requests that may wait for the limit to be saved; beyond it they are refused.
 inline constexpr size_t kTsoMaxWaiting = 100'000;
 

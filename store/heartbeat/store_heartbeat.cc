@@ -109,11 +109,13 @@ void StoreHeartbeat::Ping() {
         // The time in a late answer is as much behind.
         const bool is_prompt = pings->answered_at - sent <= kPingInterval;
         pings->agreed_ms = is_prompt ? response->agreed_ms() : 0;
+        pings->once_agreed_ms = response->once_agreed_ms();
         pings->missed_stores = {response->missed_stores().begin(), response->missed_stores().end()};
       });
 }
 
-// Of this store's clock and PD's, the earlier one expires no key too early.
+// Of this store's clock and PD's, the earlier one expires no key too early. But a clock is wrong if
+// it is before a time that has been agreed, which PD's timestamps never are.
 void StoreHeartbeat::SettleTime(env::AdjustedClock& time) {
   constexpr env::Duration kPatience = std::chrono::seconds(5);
   const env::Instant now = clock_->Now();
@@ -124,9 +126,11 @@ void StoreHeartbeat::SettleTime(env::AdjustedClock& time) {
   {
     MutexLock lock(pings_->mutex);
     if (pings_->timestamp_ms != 0) {
-      LOG_WARN("store {}: no majority of clocks agrees, using the earlier of its own and PD's",
-               store_id_);
-      return time.Set(std::min(clock_->WallMillis(), pings_->timestamp_ms), now);
+      const int64_t own_ms = clock_->WallMillis();
+      const bool takes_own = own_ms >= pings_->once_agreed_ms && own_ms < pings_->timestamp_ms;
+      LOG_WARN("store {}: no majority of clocks agrees, using {}", store_id_,
+               takes_own ? "its own" : "PD's");
+      return time.Set(takes_own ? own_ms : pings_->timestamp_ms, now);
     }
     if (std::exchange(pings_->awaits_timestamp, true)) return;
   }

@@ -74,6 +74,7 @@ class StoreHeartbeat final : public env::Stage {
     // PD's time in the last answer, or 0, and when that answer arrived.
     int64_t agreed_ms ABSL_GUARDED_BY(mutex) = 0;
     env::Instant answered_at ABSL_GUARDED_BY(mutex);
+    int64_t once_agreed_ms ABSL_GUARDED_BY(mutex) = 0;
     bool awaits_timestamp ABSL_GUARDED_BY(mutex) = false;
     // The time of a timestamp that has arrived since the last ping, or 0.
     int64_t timestamp_ms ABSL_GUARDED_BY(mutex) = 0;

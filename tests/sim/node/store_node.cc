@@ -265,6 +265,8 @@ const absl::Status& StoreNode::death() const { return running_->process.death; }
 
 testing::SimScheduler& StoreNode::scheduler() { return running_->process.scheduler; }
 
+const env::AdjustedClock& StoreNode::agreed_time() const { return running_->agreed_time; }
+
 const metrics::Registry& StoreNode::metrics() const {
   CHECK(IsUp());
   return running_->process.metrics;

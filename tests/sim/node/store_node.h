@@ -20,6 +20,7 @@
 #include "tests/support/fault_network.h"
 #include "tests/support/nemesis.h"
 #include "tests/support/raft_promises.h"
+#include "common/env/adjusted_clock.h"
 
 namespace flotilla::sim {
 
@@ -87,6 +88,7 @@ class StoreNode {
   const absl::Status& death() const;
   // REQUIRES: it is up.
   const metrics::Registry& metrics() const;
+  const env::AdjustedClock& agreed_time() const;
   // REQUIRES: it is serving.
   store::StoreCore& core();
   const SimServer& server() const;

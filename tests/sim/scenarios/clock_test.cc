@@ -118,6 +118,30 @@ TEST_F(ClockTest, AStoreThatRestartsWithPdWaitsForTheTime) {
   }
 }
 
+TEST_F(ClockTest, WithoutAMajorityAStoreTakesNoTimeThatHasPassed) {
+  Now();
+  pd().Kill();
+  StoreNode& wrong = node(0);
+  Kill(wrong);
+  wrong.SetWallSkew(-kWrongByMs);
+  for (const size_t other : {1, 2}) node(other).scheduler().HoldStage("heartbeat", true);
+  pd().Start(env::Random(2));
+  ASSERT_TRUE(RunUntil([&] { return cluster_->PdLeader() != nullptr; }));
+  Restart(wrong);
+  ASSERT_TRUE(RunUntil([&] { return wrong.agreed_time().is_set(); }));
+  EXPECT_NEAR(wrong.agreed_time().WallMillis(), node(1).scheduler().WallMillis(), 2000);
+  for (const size_t other : {1, 2}) node(other).scheduler().HoldStage("heartbeat", false);
+}
+
+TEST_F(ClockTest, TimestampsAreNotAheadAfterAPauseAsLongAsAnElection) {
+  Now();
+  pd().Kill();
+  RunFor(milliseconds(1500));
+  pd().Start(env::Random(2));
+  const int64_t first_ms = TimestampMillis();
+  EXPECT_NEAR(first_ms, node(0).scheduler().WallMillis(), 100);
+}
+
 TEST_F(ClockTest, TimestampsThatAreAheadExpireNoOldValue) {
   StepAllClocks();
   RunFor(seconds(10));
