@@ -41,7 +41,7 @@ class DuplicatePage final : public RangeJob {
       ASSIGN_OR_RETURN(const engine::Cursor::Record* const stored,
                        (history_ ? *history_ : keys_).Next(budget));
       if (history_) {
-        RETURN_IF_ERROR(stored == nullptr ? EndKey() : AddVersion(*stored, budget));
+        RETURN_IF_ERROR(stored == nullptr ? EndHistory() : AddOlder(*stored, budget));
       } else if (stored != nullptr) {
         RETURN_IF_ERROR(BeginKey(*stored, budget));
       } else {
@@ -67,7 +67,24 @@ class DuplicatePage final : public RangeJob {
     const txn::Timestamp below = is_duplicate_ ? rest_.sent_ts : newest.commit_ts;
     history_ = snapshot_.Records(engine::ColumnFamily::kDefault,
                                  txn::TaggedRange(key_, txn::Tag::kHistory, below - 1));
+    has_older_ = is_duplicate_;
     return is_duplicate_ ? absl::OkStatus() : AddVersion(stored, budget);
+  }
+
+  absl::Status AddOlder(const engine::Cursor::Record& stored, engine::Budget& budget) {
+    has_older_ = true;
+    return AddVersion(stored, budget);
+  }
+
+  // The newest record remembers that there were older ones, but not whether they were Puts.
+  absl::Status EndHistory() {
+    if (has_older_ || first_put_.empty()) return EndKey();
+    std::string key;
+    RETURN_IF_ERROR(txn::DecodeEngineKey(key_, key));
+    return errors::kSnapshotTooOld.Status(
+        "garbage collection has removed an earlier version of key ", QuotedKey(key),
+        ", which may be a duplicate; remove it, or raise tidb_gc_life_time above the import's "
+        "duration");
   }
 
   absl::Status AddVersion(const engine::Cursor::Record& stored, engine::Budget& budget) {
@@ -117,6 +134,7 @@ class DuplicatePage final : public RangeJob {
   // Its newest Put, which is sent only if a second one is found.
   std::string first_put_;
   bool is_duplicate_ = false;
+  bool has_older_ = false;
 };
 
 class DuplicateSearch final

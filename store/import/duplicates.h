@@ -1,6 +1,7 @@
 // The stream DuplicateDetect, with which TiDB learns that an imported unique index is not unique.
 // It returns the Puts of each key that has several since its last Delete, the newest first. With
-// min_commit_ts, a key's versions end with the first one at or below it.
+// min_commit_ts, a key's versions end with the first one at or below it. The search fails at a
+// key whose older versions garbage collection has removed.
 //
 // The search goes page by page, each a linearizable read of its own, and reads the next one when
 // the last has been sent. So a slow client holds no snapshot, and one page of memory.

@@ -59,6 +59,19 @@ TEST_F(DuplicatesTest, ImportsThatOverlapInTimeAreDuplicates) {
   EXPECT_EQ(Text(Search()), "c1 c2 ");
 }
 
+TEST_F(DuplicatesTest, ItFailsIfGarbageCollectionMayHaveHiddenADuplicate) {
+  for (const char* value : {"1", "2"}) EXPECT_EQ(Import({{"c", value}}, Now()), "");
+  engine::KvEngine& engine = *region_.dependencies.engine;
+  const txn::Garbage garbage = txn::FindGarbage(engine, {}, Now(), /*max_steps=*/0).value();
+  const auto batch = engine.NewBatch();
+  for (const auto& operation : garbage.writes.operations)
+    batch->Delete(operation.cf, operation.key);
+  ASSERT_EQ(engine.Write(*batch), absl::OkStatus());
+  const Pages pages = Search();
+  ASSERT_EQ(pages.size(), 1);
+  EXPECT_THAT(pages[0].key_error().message(), ::testing::HasSubstr("may be a duplicate"));
+}
+
 TEST_F(DuplicatesTest, VersionsEndWithTheFirstAtMinCommitTs) {
   for (const char* value : {"1", "2"}) EXPECT_EQ(Import({{"c", value}, {"d", value}}, Now()), "");
   import_sstpb::DuplicateDetectRequest request;
