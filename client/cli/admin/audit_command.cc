@@ -49,7 +49,7 @@ struct SeenAuditEntry {
 
 // All entries with higher ids. `seen` is the last one up to `id`.
 absl::StatusOr<AuditLog> AuditLogAfter(client::Admin& admin, uint64_t id, SeenAuditEntry seen,
-                                       bool with_writes) {
+                                       bool must_be_seen, bool with_writes) {
   ASSIGN_OR_RETURN(AuditLog log, admin.AuditLog(0, seen.id == 0 ? id : seen.id - 1, with_writes));
   if (log.last_id() < id) {
     return absl::OutOfRangeError(
@@ -67,6 +67,12 @@ absl::StatusOr<AuditLog> AuditLogAfter(client::Admin& admin, uint64_t id, SeenAu
         "the audit log has no entry {} of {}: this is another cluster, or PD was recovered",
         seen.id, toolkit::UtcText(seen.at_ms)));
   }
+  // Only the advice below names an id without its time.
+  if (must_be_seen && seen.id == 0 && log.dropped_id() < id) {
+    return absl::FailedPreconditionError(
+        "--after needs --at-ms with the at_ms of that entry, because another cluster "
+        "or a recovered PD uses the same ids");
+  }
   if (log.dropped_id() <= id) return log;
   return absl::OutOfRangeError(
       fmt::format("PD no longer keeps all the entries {0} to {1}. To skip them, use --after {1}",
@@ -83,10 +89,11 @@ class AuditCommand final : public ResultCommand {
     app.add_option("--after", after_, "With --follow: resume after the entry with this id")
         ->needs(follow)
         ->excludes(limit);
-    app.add_option("--at-ms", at_ms_, "With --after: fail unless that entry has this at_ms")
+    app.add_option("--at-ms", at_ms_, "The at_ms of the entry that --after names")
         ->needs("--after");
     app.add_flag("--writes", with_writes_, "Also the writes of audited keyspaces");
-    AddExamples(app, {"audit", "audit --limit 0 --json", "audit --follow --after 812 --json"});
+    AddExamples(app, {"audit", "audit --limit 0 --json",
+                      "audit --follow --after 812 --at-ms 1767225600000 --json"});
   }
 
   absl::StatusOr<Result> Execute(CommandContext& context) override {
@@ -116,8 +123,9 @@ class AuditCommand final : public ResultCommand {
     SeenAuditEntry seen;
     if (at_ms_.has_value()) seen = {after_.value_or(0), *at_ms_};
     bool is_waiting = false;
+    bool resumes = true;
     do {
-      auto log = last.has_value() ? AuditLogAfter(admin, *last, seen, with_writes_)
+      auto log = last.has_value() ? AuditLogAfter(admin, *last, seen, resumes, with_writes_)
                                   : admin.AuditLog(limit_, 0, with_writes_);
       if (absl::IsUnavailable(log.status()) || absl::IsDeadlineExceeded(log.status())) {
         if (!std::exchange(is_waiting, true))
@@ -125,7 +133,7 @@ class AuditCommand final : public ResultCommand {
         continue;
       }
       RETURN_IF_ERROR(log.status());
-      is_waiting = false;
+      is_waiting = resumes = false;
       last = log->last_id();
       std::reverse(log->mutable_entries()->begin(), log->mutable_entries()->end());
       for (const audit::v1::Entry& entry : log->entries()) {

@@ -94,7 +94,8 @@ TEST_F(AuditCommandTest, ResumingFailsIfEntriesAreMissing) {
     return cli_.Run({"audit", "--follow", "--after", id, "--json"});
   };
   EXPECT_THAT(IdsOf(resume("3").out), ElementsAre(4, 5, 6));
-  EXPECT_EQ(resume("6").out, "");
+  EXPECT_EQ(resume("6").code, ExitCode::kFailed);
+  EXPECT_THAT(resume("5").err, HasSubstr("needs --at-ms"));
   EXPECT_EQ(resume("1").code, ExitCode::kFailed);
   EXPECT_THAT(resume("1").err, HasSubstr("no longer keeps all the entries 2 to 3"));
   EXPECT_THAT(resume("7").err, HasSubstr("ends at entry 6"));
