@@ -6,6 +6,7 @@
 #include <map>
 #include <utility>
 
+#include "client/sdk/keyspace_succession.h"
 #include "client/sdk/optional_call.h"
 #include "client/sdk/partitioning.h"
 #include "common/backup/fence.h"
@@ -157,6 +158,13 @@ TaskOr<std::vector<KeyspaceMeta>> Cluster::ListKeyspaces() {
   }
 }
 
+TaskOr<uint32_t> Cluster::LastKeyspaceNumber() {
+  CO_ASSIGN_OR_RETURN(const client::Succession succession,
+                      co_await runtime_->Await<absl::StatusOr<client::Succession>>(
+                          [&](auto done) { client::AskSuccession(pd(), {}, done); }));
+  co_return succession.last_keyspace_number();
+}
+
 StatusTask Cluster::CheckMayCall(const char* method) {
   co_return co_await runtime_->Await<absl::Status>(
       [&](auto done) { client::CheckMayCall(pd(), method, done); });
@@ -241,8 +249,10 @@ TaskOr<bool> Cluster::AwaitHistory(const Scope& scope) {
     if (!set.transactional()) ids.push_back(set.keyspace_id());
   }
   // A new keyspace inherits history from the region in which it is cut out.
-  const uint32_t next = contents.last_keyspace_number() + 1;
-  if (!scope.keyspace.has_value()) ids.push_back(next);
+  if (!scope.keyspace.has_value()) {
+    CO_ASSIGN_OR_RETURN(const uint32_t last, co_await LastKeyspaceNumber());
+    ids.push_back(last + 1);
+  }
   const std::function<StatusTask(size_t)> await = [&](size_t i) -> StatusTask {
     const ClusterKeys keys(runtime_, key_sets_->Open(client::KeyCodec::V2(KeyspaceId(ids[i])),
                                                      /*is_transactional=*/false));

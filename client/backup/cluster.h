@@ -45,6 +45,8 @@ class Cluster {
 
   // False: the stores serve API V1.
   TaskOr<bool> HasKeyspaces();
+  // Of the keyspace that was created last, even if it is deleted.
+  TaskOr<uint32_t> LastKeyspaceNumber();
   // The sets of keys that the cluster has now. The only parts are those that can have no keys.
   TaskOr<v1::Contents> ListSets(const Scope& scope);
   // Creates the set's keyspace with its config and state, if `creates` and there is none. One that

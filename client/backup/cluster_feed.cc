@@ -3,11 +3,13 @@
 #include <spdlog/fmt/fmt.h>
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "client/backup/archive.h"
 #include "client/backup/cluster_keys.h"
 #include "common/base/bytes.h"
+#include "common/base/history_keyspace.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::backup {
@@ -105,6 +107,7 @@ void ClusterFeed::CatchUpWith(uint64_t timestamp) {
 
 StatusTask ClusterFeed::Refresh() {
   CO_ASSIGN_OR_RETURN(const uint64_t now, co_await cluster_.NewTimestamp());
+  CO_ASSIGN_OR_RETURN(const uint32_t created, co_await cluster_.LastKeyspaceNumber());
   CO_ASSIGN_OR_RETURN(const v1::Contents contents, co_await cluster_.ListSets(scope_));
   if (contents.has_raw_history() != has_raw_history_) {
     co_return absl::AbortedError("the cluster now has feeds for all raw keys");
@@ -124,8 +127,28 @@ StatusTask ClusterFeed::Refresh() {
     runtime_.Notify(fmt::format("the {} are deleted or archived", NameOf(entry.second.set)));
     return true;
   });
+  // PD of the previous release does not report the last number.
+  if (has_raw_history_ && !scope_.keyspace.has_value()) {
+    CO_RETURN_IF_ERROR(co_await NoteMissed(std::max(created, contents.last_keyspace_number())));
+  }
   has_listed_ = true;
   options_.after = now;
+  co_return absl::OkStatus();
+}
+
+StatusTask ClusterFeed::NoteMissed(uint32_t last_number) {
+  const uint32_t known = std::min(last_number, last_number_.value_or(last_number));
+  std::set<uint32_t> found;
+  for (const auto& [id, followed] : sets_) {
+    const uint32_t number = KeyspaceNumber(followed.set.keyspace_id());
+    if (number > known) found.insert(number);
+  }
+  if (known + found.size() < last_number) {
+    CO_ASSIGN_OR_RETURN(const uint64_t after_deletion, co_await cluster_.NewTimestamp());
+    if (!missed_.has_value()) missed_.emplace().set_first(options_.after + 1);
+    missed_->set_last(after_deletion);
+  }
+  last_number_ = last_number;
   co_return absl::OkStatus();
 }
 

@@ -10,6 +10,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "client/backup/cluster.h"
@@ -68,8 +69,16 @@ class ClusterFeed {
   uint64_t listed_at() const { return options_.after; }
   const std::map<std::string, Followed>& sets() const { return sets_; }
 
+  // Keyspaces are numbered in the order of their creation, so a number that no listing has had
+  // shows one that came and went unseen. Each one up to this number is listed, or was missed.
+  std::optional<uint32_t> last_keyspace_number() const { return last_number_; }
+  void ContinueAfterKeyspace(uint32_t number) { last_number_ = number; }
+  // The time in which the keyspaces existed that were missed since the last call, if there are any.
+  std::optional<v1::Gap> TakeMissed() { return std::exchange(missed_, std::nullopt); }
+
  private:
   StatusTask Refresh();
+  StatusTask NoteMissed(uint32_t last_number);
 
   Cluster& cluster_;
   Runtime& runtime_;
@@ -79,6 +88,8 @@ class ClusterFeed {
   feed::Options options_;
   const OnBatch on_batch_;
   bool has_listed_ = false;
+  std::optional<uint32_t> last_number_;
+  std::optional<v1::Gap> missed_;
   // It grows while no set has events.
   env::Duration pause_{};
   env::Instant next_listing_;

@@ -113,6 +113,9 @@ class LogWriter {
     feeds_.emplace(&cluster_, scope_, header_.has_raw_history(), options,
                    std::bind_front(&LogWriter::Add, this));
     listed_at_ = header_.after();
+    if (header_.has_last_keyspace_number()) {
+      feeds_->ContinueAfterKeyspace(header_.last_keyspace_number());
+    }
     if (header_.has_raw_history() && scope_.keyspace != "") runtime_.Notify(HistoryNotice("log"));
   }
 
@@ -316,6 +319,13 @@ class LogWriter {
     NoteListing();
     Segment segment;
     if (unlisted_.first() != 0) segment.body.mutable_unlisted()->Swap(&unlisted_);
+    if (const std::optional<v1::Gap> missed = feeds_->TakeMissed()) {
+      *segment.body.mutable_missed() = *missed;
+      header_.set_newest(std::max(header_.newest(), missed->last()));
+    }
+    if (const auto number = feeds_->last_keyspace_number()) {
+      header_.set_last_keyspace_number(*number);
+    }
     if (v1::Settings changed = rights_.TakeChanged(); changed.has_rights()) {
       *segment.body.mutable_settings() = std::move(changed);
       header_.set_last_with_settings(header_.number());

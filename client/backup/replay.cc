@@ -64,7 +64,12 @@ class Replayer {
   // From the newest segment back.
   absl::Status Add(Segment& segment) {
     const v1::Gap& unlisted = segment.body.unlisted();
-    if (unlisted.first() <= timestamp_ && timestamp_ < unlisted.last()) unlisted_ = unlisted;
+    const bool is_exact = segment.header.has_last_keyspace_number();
+    const v1::Gap& missed = is_exact ? segment.body.missed() : unlisted;
+    if (missed.first() <= timestamp_ && timestamp_ < missed.last()) {
+      missed_ = missed;
+      lacks_keyspace_ = is_exact;
+    }
     NoteRights(segment.body.settings().rights());
     for (v1::SegmentBody::Changes& changes : *segment.body.mutable_sets()) {
       if (!IsChosen(changes.set())) continue;
@@ -124,14 +129,7 @@ class Replayer {
           base_.summary.id(), fmt::join(unlogged, ", ")));
       manifest.contents.add_left_out(defects_.back());
     }
-    const auto is_backed_up = [](const Replayed* one) { return one->base != nullptr; };
-    if (unlisted_.last() != 0 &&
-        (!options_.keyspace || std::ranges::none_of(by_age, is_backed_up))) {
-      manifest.contents.add_left_out(
-          fmt::format("the log was interrupted from {} to {}, and lacks any keyspace that was both "
-                      "created and deleted then",
-                      TimestampText(unlisted_.first()), TimestampText(unlisted_.last())));
-    }
+    NoteMissed(manifest);
     return manifest;
   }
 
@@ -201,6 +199,19 @@ class Replayer {
       if (!options_.keyspace.has_value()) defects_.push_back("the backup lacks " + text);
     }
     return manifest;
+  }
+
+  void NoteMissed(Manifest& manifest) {
+    const auto is_backed_up = [](const auto& entry) { return entry.second.base != nullptr; };
+    if (missed_.last() == 0 || (options_.keyspace && std::ranges::any_of(sets_, is_backed_up)))
+      return;
+    const std::string remark = fmt::format(
+        "the log was interrupted from {} to {}, and lacks {} keyspace that was both created and "
+        "deleted then",
+        TimestampText(missed_.first()), TimestampText(missed_.last()),
+        lacks_keyspace_ ? "a" : "any");
+    manifest.contents.add_left_out(remark);
+    if (lacks_keyspace_) defects_.push_back(remark);
   }
 
   void NoteRights(const auth::v1::State& rights) {
@@ -343,8 +354,10 @@ class Replayer {
   const bool has_raw_history_;
   const RestoreOptions options_;
   const std::unique_ptr<ChangedKeys> keys_;
-  // It is set if the timestamp lies within it.
-  v1::Gap unlisted_;
+  // It is set if the timestamp lies within it. A stored log may not tell whether a keyspace existed
+  // only then.
+  v1::Gap missed_;
+  bool lacks_keyspace_ = false;
   // The log's last ones up to the timestamp.
   auth::v1::State rights_;
   // As `gone_by`, for the sets that the last added segment lacks.

@@ -196,17 +196,18 @@ void Feed::AskPd(bool about_name) {
         keyspace::v1::GetSuccessionRequest request;
         request.set_id(core->codec().keyspace().value());
         if (!core->codec().is_v2()) request.set_keys(request.PLAIN);
-        AskSuccession(core->locator().pd(), std::move(request),
-                      [self, core, now = *present](const absl::StatusOr<Succession>& succession) {
-                        self->Advance([&] { self->OnSuccession(succession, now); });
-                        core->EndOperation();
-                      });
+        client::AskSuccession(
+            core->locator().pd(), std::move(request),
+            [self, core, now = *present](const absl::StatusOr<Succession>& succession) {
+              self->Advance([&] { self->OnSuccession(succession, now); });
+              core->EndOperation();
+            });
       });
 }
 
 void Feed::OnSuccession(const absl::StatusOr<Succession>& succession, Timestamp present) {
   if (!succession.ok()) return OnPresent(succession.status());
-  absl::Status status = CheckSameKeyspace(*succession, first_after_);
+  absl::Status status = client::CheckSameKeyspace(succession->since_ms(), first_after_);
   if (may_be_foreign_) status.Update(CheckSameCluster(*succession, cluster(), first_after_));
   if (!status.ok()) return OnPresent(status);
   must_check_name_ = may_be_foreign_ && succession->is_standby();

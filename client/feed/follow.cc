@@ -19,7 +19,7 @@ absl::Status CheckFirstPosition(pdclient::PdClient& pd, Timestamp after) {
   keyspace::v1::GetSuccessionRequest request;
   request.set_keys(request.ANY);
   pdclient::Waiter<Succession> waiter;
-  AskSuccession(pd, request, waiter.callback());
+  client::AskSuccession(pd, request, waiter.callback());
   ASSIGN_OR_RETURN(const Succession succession, waiter.Wait());
   std::string problem(CheckSameCluster(succession, pd.cluster_id(), after).message());
   if (problem.empty() && succession.is_standby() &&

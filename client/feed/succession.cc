@@ -1,24 +1,10 @@
 #include "client/feed/succession.h"
 
-#include <utility>
-
 #include "client/feed/position.h"
 #include "common/errors/errors.h"
 #include "flotilla/client/txn_client.h"
 
 namespace flotilla::feed {
-
-void AskSuccession(pdclient::PdClient& pd, keyspace::v1::GetSuccessionRequest request,
-                   pdclient::Callback<Succession> done) {
-  pd.CallMethod<keyspace::v1::GetSuccessionRequest, Succession>(
-      "flotilla.keyspace.v1.KeyspaceAdmin/GetSuccession", std::move(request), std::move(done));
-}
-
-absl::Status CheckSameKeyspace(const Succession& succession, uint64_t after) {
-  if (client::UnixTimeOf(after).count() >= succession.since_ms()) return absl::OkStatus();
-  return errors::kHistoryLost.Status(
-      "the keyspace was deleted or lost, and created again after timestamp ", after);
-}
 
 absl::Status CheckSameCluster(const Succession& succession, ClusterId cluster, uint64_t after) {
   if (after < succession.taken_over_at()) {

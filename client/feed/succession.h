@@ -6,18 +6,12 @@
 #include <cstdint>
 
 #include "absl/status/status.h"
-#include "common/pdclient/pd_client.h"
-#include "flotilla/keyspace.pb.h"
+#include "client/sdk/keyspace_succession.h"
 
 namespace flotilla::feed {
 
-using Succession = keyspace::v1::GetSuccessionResponse;
+using client::Succession;
 
-void AskSuccession(pdclient::PdClient& pd, keyspace::v1::GetSuccessionRequest request,
-                   pdclient::Callback<Succession> done);
-
-// HistoryLost: at `after`, the keyspace's name belonged to another keyspace.
-absl::Status CheckSameKeyspace(const Succession& succession, uint64_t after);
 // HistoryLost: `after` is a position of another cluster, or may be a revision of one that this
 // cluster has replaced.
 absl::Status CheckSameCluster(const Succession& succession, ClusterId cluster, uint64_t after);

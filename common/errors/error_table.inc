@@ -58,7 +58,7 @@ FLOTILLA_ERROR(kPessimisticLockRolledBack, "PessimisticLockRolledBack", kAborted
 FLOTILLA_ERROR(kMapFailed, "MapFailed", kInvalidArgument, "the statement of a [query](../using/queries.md#limits) has failed")
 FLOTILLA_ERROR(kPieceTooLarge, "PieceTooLarge", kInvalidArgument, "the statement of a query has reached a limit, and may succeed with fewer keys")
 FLOTILLA_ERROR(kQueriesOff, "QueriesOff", kInvalidArgument, "`query.enabled` is false")
-FLOTILLA_ERROR(kHistoryLost, "HistoryLost", kOutOfRange, "a [feed](../using/feeds.md) is behind garbage collection, the beginning of history, or deletions of ranges that a moved region no longer records")
+FLOTILLA_ERROR(kHistoryLost, "HistoryLost", kOutOfRange, "a [feed](../using/feeds.md) is behind garbage collection, the beginning of history, or deletions of ranges that a moved region no longer records; or a feed or snapshot is of a deleted keyspace with the same name")
 FLOTILLA_ERROR(kNoHistory, "NoHistory", kInvalidArgument, "a feed asks for raw keys without [history](../using/feeds.md#history)")
 FLOTILLA_ERROR(kInvalidFeed, "InvalidFeed", kInvalidArgument, "the request of a feed is malformed")
 FLOTILLA_ERROR(kHistoryTooLarge, "HistoryTooLarge", kInvalidArgument, "before the cluster version is 0.6.0, the new and old values of a write with history exceed `raft.max-entry`")

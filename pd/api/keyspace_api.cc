@@ -209,6 +209,7 @@ void KeyspaceApi::GetSuccession(const keyspace::v1::GetSuccessionRequest& reques
   if (guard_->Enter(request.header(), response->mutable_header(), done) == nullptr) return;
   const meta::v1::ClusterMeta cluster = MustRead(store_->reader().Cluster());
   response->set_founded_ms(cluster.created_at_ms());
+  response->set_last_keyspace_number(cluster.next_keyspace_id() - 1);
   std::optional<std::string> name;
   if (request.keys() == request.PLAIN) name = "";
   const auto keyspace = MustRead(store_->reader().Keyspace(request.id()));

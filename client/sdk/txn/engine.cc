@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "client/sdk/bounded_wait.h"
+#include "client/sdk/keyspace_succession.h"
 
 namespace flotilla::client::txn {
 namespace {
@@ -94,23 +95,50 @@ void Engine::OpenSnapshot(const SnapshotOptions& options, Callback<SessionRef> c
   };
   if (options.timestamp != 0) {
     // Its age is unknown, so garbage collection may be about to pass it.
-    SessionRef session = open(options.timestamp, Keeper::kProtectAfter);
-    return WaitAtMost<absl::Status>(
-        core_.executor(), core_.options().timeout,
-        [&](auto done, const WaitEnded&) { keeper_->Protect(options.timestamp, std::move(done)); },
-        // As after a failed call, stores refuse the reads if garbage collection has passed them.
-        [] { return absl::OkStatus(); },
-        [session = std::move(session),
-         callback = std::move(callback)](absl::Status status) mutable {
-          if (!status.ok()) return std::move(callback)(std::move(status));
-          std::move(callback)(std::move(session));
-        });
+    return AdmitPast(open(options.timestamp, Keeper::kProtectAfter), options.timestamp,
+                     /*protects=*/true, std::move(callback));
   }
   services_.GetTimestamp(
-      core_.BudgetFor({}), [open, staleness = options.staleness,
+      core_.BudgetFor({}), [this, open, staleness = options.staleness,
                             callback = std::move(callback)](absl::StatusOr<Timestamp> now) mutable {
         if (!now.ok()) return std::move(callback)(now.status());
-        std::move(callback)(open(*now - std::min(TimestampAt(staleness), *now - 1), staleness));
+        if (staleness.count() == 0) return std::move(callback)(open(*now, staleness));
+        const Timestamp past = *now - std::min(TimestampAt(staleness), *now - 1);
+        AdmitPast(open(past, staleness), past, /*protects=*/false, std::move(callback));
+      });
+}
+
+void Engine::AdmitPast(SessionRef snapshot, Timestamp timestamp, bool protects,
+                       Callback<SessionRef> callback) {
+  keyspace::v1::GetSuccessionRequest request;
+  request.set_id(locator_.codec().keyspace().value());
+  const auto start = [&](auto done, const WaitEnded&) {
+    // Neither plain keys nor the default keyspace can be deleted.
+    const bool asks = request.id() != 0 && *named_since_ms_ < 0;
+    const auto open_steps = std::make_shared<std::atomic<int>>(1 + asks);
+    const auto on_step = [since_ms = named_since_ms_, open_steps, timestamp,
+                          done](absl::Status status) {
+      status.Update(CheckSameKeyspace(*since_ms, timestamp));
+      if (--*open_steps == 0 || !status.ok()) done(std::move(status));
+    };
+    if (asks) {
+      AskSuccession(
+          locator_.pd(), request,
+          [since_ms = named_since_ms_, on_step](const absl::StatusOr<Succession>& answer) {
+            if (answer.ok()) *since_ms = answer->since_ms();
+            on_step(absl::OkStatus());
+          });
+    }
+    protects ? keeper_->Protect(timestamp, on_step) : on_step(absl::OkStatus());
+  };
+  WaitAtMost<absl::Status>(
+      core_.executor(), core_.options().timeout, start,
+      // Snapshots work without PD. Stores refuse the reads if garbage collection has passed them.
+      [] { return absl::OkStatus(); },
+      [snapshot = std::move(snapshot),
+       callback = std::move(callback)](absl::Status status) mutable {
+        if (!status.ok()) return std::move(callback)(std::move(status));
+        std::move(callback)(std::move(snapshot));
       });
 }
 

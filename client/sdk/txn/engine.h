@@ -10,6 +10,7 @@
 #ifndef FLOTILLA_CLIENT_SDK_TXN_ENGINE_H_
 #define FLOTILLA_CLIENT_SDK_TXN_ENGINE_H_
 
+#include <atomic>
 #include <memory>
 #include <string>
 
@@ -72,6 +73,10 @@ class Engine : public boundary::TxnEngine {
 
  private:
   void BeginAttempt(const TxnOptions& options, Attempt attempt, Callback<SessionRef> callback);
+  // Passes the snapshot on, unless its keyspace's name belonged to another keyspace at that time.
+  // `protects`: garbage collection is held back first.
+  void AdmitPast(SessionRef snapshot, Timestamp timestamp, bool protects,
+                 Callback<SessionRef> callback);
 
   const metrics::Registry* const registry_;
   RegionCache cache_;
@@ -80,6 +85,9 @@ class Engine : public boundary::TxnEngine {
   Core core_;
   Services services_;
   const std::shared_ptr<Keeper> keeper_;
+  // As in Succession; negative: PD has not been asked. Its answer may outlive the engine.
+  const std::shared_ptr<std::atomic<int64_t>> named_since_ms_ =
+      std::make_shared<std::atomic<int64_t>>(-1);
   TxnClient client_;
 };
 

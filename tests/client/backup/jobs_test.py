@@ -121,6 +121,30 @@ class JobsTest(unittest.TestCase):
         segment.write_bytes(segment.read_bytes()[:-1])
         self.assertIn(segment.name, site.cli("backup", "verify", folder, code=MISMATCH))
 
+    def test_a_restore_fails_if_the_log_has_missed_a_whole_keyspace(self):
+        site = self.enterContext(Site())
+        folder = site.directory / "missed"
+        site.cli("kv", "put", "k", "v")
+
+        def interrupt_log(*commands):
+            moments = []
+            for words in commands:
+                site.cli(*words)
+                moments.append(site.now())
+            log = Job(site, self.addCleanup, "backup", "log", folder)
+            log.reach(site.now())
+            self.assertEqual(log.end(signal.SIGINT)[0], 0)
+            return moments
+
+        interrupt_log()
+        [harmless] = interrupt_log(["keyspace", "create", "lasting"])
+        _, written, _ = interrupt_log(["keyspace", "create", "brief"], ["--keyspace", "brief", "kv", "put", "k", "v"],
+                                      ["keyspace", "delete", "brief", "--yes", "--no-wait"])
+        restore = ["restore", folder, "--replace", "--yes", "--at"]
+        self.assertIn("both created and deleted", site.cli(*restore, written, code=1))
+        self.assertIn("both created and deleted", str(site.cli(*restore, written, "--partial")))
+        self.assertNotIn("interrupted", str(site.cli(*restore, harmless)))
+
     def test_failures_19_and_20_a_log_is_never_ahead_of_its_files_and_has_one_writer(self):
         site, bucket, keys = self.site, "s3://bucket/log", ["--keyspace", "uploads", *TXN]
         site.cli("keyspace", "create", "uploads")
@@ -269,7 +293,7 @@ class JobsTest(unittest.TestCase):
         site.cli("db", "export", "default", site.directory / "old.db", *at)
         self.assertIn(b"first", (site.directory / "old.db").read_bytes())
 
-    def test_a_watcher_does_not_resume_in_another_keyspace_of_the_same_name(self):
+    def test_the_past_is_not_read_in_another_keyspace_of_the_same_name(self):
         site, keys = self.site, ["--keyspace", "reborn", *TXN]
         site.cli("keyspace", "create", "reborn")
         site.cli(*keys, "kv", "put", "old", "1")
@@ -280,6 +304,8 @@ class JobsTest(unittest.TestCase):
         after = site.now()
         self.assertIn("created again", site.cli(*keys, "watch", "--after", before, "--until", "now", code=1))
         site.cli(*keys, "watch", "--after", after, "--until", "now")
+        self.assertIn("created again", site.cli(*keys, "kv", "scan", "--at", before, code=1))
+        self.assertEqual(site.cli(*keys, "kv", "scan", "--at", after)["rows"], [])
 
     def test_a_log_of_format_1_is_restored(self):
         words = ["restore", HERE / "format1_log", "--key-file", HERE / "format1/key", "--keyspace", "shop"]
