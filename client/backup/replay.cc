@@ -107,12 +107,17 @@ class Replayer {
         by_age, {}, [](const Replayed* one) { return KeyspaceNumber(one->set.keyspace_id()); });
     // A name may have been used again, and then the older keyspace has it until its deletion.
     std::map<std::string, uint32_t> owners;
+    std::map<std::string, uint32_t> deleted;
     // The keyspaces whose raw keys neither the log nor the backup has.
     std::set<std::string> unlogged;
     for (Replayed* const replayed : by_age) {
       const v1::KeySet& set = replayed->set;
       const auto owner = owners.find(set.keyspace());
       if (owner != owners.end() && owner->second != set.keyspace_id()) continue;
+      if (deleted.contains(set.keyspace()) &&
+          IsLaterKeyspace(*replayed, deleted.at(set.keyspace())))
+        continue;
+      if (WasDeleted(*replayed)) deleted[set.keyspace()] = set.keyspace_id();
       const auto [is_restored, remark] = Judge(*replayed);
       if (!remark.empty()) manifest.contents.add_left_out(remark);
       if (!remark.empty() && !WasDeleted(*replayed)) defects_.push_back(remark);
@@ -171,6 +176,8 @@ class Replayer {
     uint64_t segment = 0;
     uint64_t absent_at = 0;
     bool is_interrupted = false;
+    // Up to the timestamp.
+    bool has_changes = false;
     // If the log ends for the set, its keyspace was deleted by this timestamp at the latest.
     uint64_t gone_by = 0;
     std::vector<std::pair<KeyRange, uint64_t>> deletions = {};
@@ -234,6 +241,16 @@ class Replayer {
            replayed.gone_by <= timestamp_;
   }
 
+  // The log does not know when a keyspace was created. One that has the name of a deleted one and
+  // no change up to the timestamp may be younger, so to restore it would only delete its keys.
+  bool IsLaterKeyspace(const Replayed& replayed, uint32_t deleted_id) const {
+    const uint32_t id = replayed.set.keyspace_id();
+    return id != deleted_id && std::ranges::none_of(sets_, [id](const auto& entry) {
+             const Replayed& one = entry.second;
+             return one.set.keyspace_id() == id && (one.base != nullptr || one.has_changes);
+           });
+  }
+
   bool LacksRawKeys(v1::KeySet set) const {
     set.set_transactional(false);
     if (set.keyspace().empty() || HasFeed(set, has_raw_history_)) return false;
@@ -253,6 +270,7 @@ class Replayer {
 
   absl::Status Add(Replayed& replayed, Event& event) {
     if (event.timestamp() > timestamp_) return absl::OkStatus();
+    replayed.has_changes = true;
     if (event.kind() == Event::GAP) {
       const client::PrefixRange chosen(options_.prefix);
       const KeyRange keys{event.key(), event.end_key()};

@@ -293,6 +293,9 @@ class PromoteCommand final : public TargetCommand {
                       toolkit::TimestampText(mirror->position()));
       for (const std::string& trouble : troubles) result.text += FormatLine("but {}", trouble);
       if (closed.ok()) result.text += ClosingText(name, closed) + "\n";
+      if (closed.value_or(false)) {
+        result.text += "any later commits are only there; back it up before you replace its keys\n";
+      }
       if (mirror->is_copying() || !mirror->troubles().empty()) {
         result.code = context.console.Explain(
             absl::FailedPreconditionError("the standby lacks some of what its mirror covers"));

@@ -145,6 +145,21 @@ class JobsTest(unittest.TestCase):
         self.assertIn("both created and deleted", str(site.cli(*restore, written, "--partial")))
         self.assertNotIn("interrupted", str(site.cli(*restore, harmless)))
 
+    def test_a_restore_between_two_keyspaces_of_one_name_leaves_the_later_one_alone(self):
+        site = self.enterContext(Site())
+        folder, keys = site.directory / "between", ["--keyspace", "again"]
+        site.cli("keyspace", "create", "again")
+        log = Job(site, self.addCleanup, "backup", "log", folder)
+        log.reach(site.now())
+        site.cli("keyspace", "delete", "again", "--yes", "--no-wait")
+        log.reach(site.now())
+        between = site.now()
+        site.cli("keyspace", "create", "again")
+        site.cli(*keys, "kv", "put", "new", "v")
+        log.reach(site.now())
+        site.cli("restore", folder, *keys, "--at", between, "--replace", "--yes", code=NOT_FOUND)
+        self.assertEqual(site.cli(*keys, "kv", "get", "new")["value"], "v")
+
     def test_failures_19_and_20_a_log_is_never_ahead_of_its_files_and_has_one_writer(self):
         site, bucket, keys = self.site, "s3://bucket/log", ["--keyspace", "uploads", *TXN]
         site.cli("keyspace", "create", "uploads")
