@@ -12,6 +12,7 @@
 #include "absl/status/status.h"
 #include "client/toolkit/byte_text.h"
 #include "client/toolkit/json.h"
+#include "common/base/printable.h"
 #include "common/env/clock.h"
 
 namespace flotilla::cli {
@@ -46,6 +47,10 @@ struct Console {
   // What is written may be coloured.
   bool has_colour = false;
 
+  // For standard output: exact in a pipe or a file, and without escape sequences on a terminal.
+  std::string Harmless(std::string_view text) const {
+    return out_is_terminal ? PrintableLines(text) : std::string(text);
+  }
   bool shows_progress() const { return err_is_terminal || force_progress; }
   std::string Text(std::string_view bytes) const { return toolkit::ToText(bytes, form); }
   // What was written so far has arrived. Otherwise Unknown, with the reason.

@@ -8,6 +8,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
 #include "common/base/bytes.h"
+#include "common/base/printable.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::toolkit {
@@ -28,8 +29,6 @@ void AppendEscaped(std::string& out, char c, bool with_names) {
   out += 'x' + absl::BytesToHexString({&c, 1});
 }
 
-bool IsControl(char c) { return static_cast<unsigned char>(c) < 0x20 || c == 0x7f; }
-
 // An ASCII character that stands for itself.
 bool IsPlain(char c) { return c >= 0x20 && c < 0x7f && c != '\\'; }
 
@@ -46,7 +45,7 @@ std::string Escape(std::string_view bytes, bool with_names) {
     if (bytes.empty()) return out;
     // A byte-order mark is invisible, and is dropped at the start of a file.
     const size_t length = bytes.starts_with("\xef\xbb\xbf") ? 0 : Utf8Length(bytes);
-    if (length <= 1) {
+    if (length <= 1 || IsControlCharacter(bytes.substr(0, length))) {
       AppendEscaped(out, bytes.front(), with_names);
       bytes.remove_prefix(1);
     } else {
@@ -113,7 +112,7 @@ absl::StatusOr<std::string> FromField(std::string_view text, ByteForm form) {
 std::string ToText(std::string_view bytes, ByteForm form) {
   std::string text = ToField(bytes, form);
   if (form != ByteForm::kEscaped || text.size() == bytes.size()) return text;
-  const bool is_line = IsUtf8(bytes) && std::none_of(bytes.begin(), bytes.end(), IsControl);
+  const bool is_line = Printable(bytes) == bytes;
   if (is_line && IsJson(bytes)) return std::string(bytes);
   // No JSON has the escapes in hexadecimal digits.
   return IsJson(text) ? Escape(bytes, /*with_names=*/false) : text;

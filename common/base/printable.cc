@@ -9,7 +9,6 @@
 #include "common/base/utf8.h"
 
 namespace flotilla {
-namespace {
 
 // UTF-8 sorts like the code points.
 bool IsControlCharacter(std::string_view character) {
@@ -17,8 +16,6 @@ bool IsControlCharacter(std::string_view character) {
          (character >= "\xe2\x80\xa8" && character <= "\xe2\x80\xae") ||
          (character >= "\xe2\x81\xa6" && character <= "\xe2\x81\xa9");
 }
-
-}  // namespace
 
 std::string Printable(std::string_view text) {
   std::string result;
@@ -45,6 +42,15 @@ std::string PrintableMessage(std::string_view text) {
     result += Printable(FromAbsl(line));
   }
   return result;
+}
+
+std::string PrintableLines(std::string_view text) {
+  std::string result;
+  for (size_t end = 0; (end = text.find_first_of("\n\t")) != text.npos;
+       text.remove_prefix(end + 1)) {
+    result += Printable(text.substr(0, end)) + text[end];
+  }
+  return result + Printable(text);
 }
 
 std::string ShellWord(std::string_view text) {

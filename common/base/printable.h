@@ -12,13 +12,20 @@
 
 namespace flotilla {
 
-// Escapes control characters, Unicode's line separators and overrides of direction, and bytes that
-// are not UTF-8, as \n, \r, \t or \xHH. Backslashes stay, so a second call changes nothing.
+// Whether one character in UTF-8 is a control character, a line separator or an override of
+// direction.
+bool IsControlCharacter(std::string_view character);
+
+// Escapes such characters, and bytes that are not UTF-8, as \n, \r, \t or \xHH. Backslashes stay,
+// so a second call changes nothing.
 std::string Printable(std::string_view text);
 
 // Like Printable, for a message that may have several lines. It indents all but the first, so that
 // none can pass for a message of its own.
 std::string PrintableMessage(std::string_view text);
+
+// Like Printable, but it keeps line breaks and tabs.
+std::string PrintableLines(std::string_view text);
 
 // Exactly one printable line, with its line break, whatever the arguments hold.
 template <typename... Arguments>

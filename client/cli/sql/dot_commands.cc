@@ -121,7 +121,7 @@ ExitCode SqlShell::RunDotCommand(const Input& input, std::string_view line) {
 
 absl::Status SqlShell::Print(const std::string& query) {
   return connection_->Execute(query, [this](sqlite3_stmt* row) {
-    console().out << sql::ColumnBytes(row, 0) << '\n';
+    console().out << console().Harmless(sql::ColumnBytes(row, 0)) << '\n';
     return absl::OkStatus();
   });
 }
@@ -175,7 +175,7 @@ absl::Status SqlShell::Databases(const Words& /*arguments*/) {
 
 absl::Status SqlShell::Dump(const Words& arguments) {
   const auto write = [this](std::string_view text) {
-    return console().out << text ? absl::OkStatus() : console().CheckOutput();
+    return console().out << console().Harmless(text) ? absl::OkStatus() : console().CheckOutput();
   };
   return sql::Dump(*connection_, write, arguments);
 }

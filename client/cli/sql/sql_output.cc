@@ -76,6 +76,9 @@ void SqlOutput::Begin(sqlite3_stmt* statement) {
 void SqlOutput::Print(std::vector<std::string> cells) {
   std::ostream& out = console_->out;
   const SqlMode mode = format_.mode;
+  if (console_->out_is_terminal) {
+    for (std::string& cell : cells) cell = console_->Harmless(cell);
+  }
   if (mode == SqlMode::kTable) {
     for (const std::string& cell : cells) unprinted_bytes_ += cell.size() + 2;
     table_->AddRow(std::move(cells));
@@ -86,7 +89,7 @@ void SqlOutput::Print(std::vector<std::string> cells) {
     const size_t width = std::ranges::max(columns_, {}, &std::string::size).size();
     out << (rows_ == 1 ? "" : "\n");
     for (size_t i = 0; i < cells.size(); ++i) {
-      out << fmt::format("{:>{}} = {}\n", columns_[i], width, cells[i]);
+      out << fmt::format("{:>{}} = {}\n", console_->Harmless(columns_[i]), width, cells[i]);
     }
   } else if (mode == SqlMode::kJson) {
     for (size_t i = 0; i < cells.size(); ++i) {

@@ -16,6 +16,7 @@ TEST(ByteTextTest, WritesWhatPeopleCanRead) {
   EXPECT_EQ(toolkit::ToText("a\\b\n\r\t\0\x01\x7f"s), R"(a\\b\n\r\t\0\x01\x7f)");
   EXPECT_EQ(toolkit::ToText("\xff\xc3"), R"(\xff\xc3)") << "not UTF-8";
   EXPECT_EQ(toolkit::ToText("\xed\xa0\x80"), R"(\xed\xa0\x80)") << "a surrogate is not UTF-8";
+  EXPECT_EQ(toolkit::ToText("\xc2\x9b"), R"(\xc2\x9b)") << "a terminal takes it for an escape";
   EXPECT_EQ(toolkit::ToText("\x01\xab", toolkit::ByteForm::kHex), "01ab");
 }
 

@@ -12,6 +12,7 @@ TEST(PrintableTest, OnlyWhatSteersATerminalIsEscaped) {
   EXPECT_EQ(Printable("zone=Zürich 東京 a\\n"), "zone=Zürich 東京 a\\n");
   EXPECT_EQ(Printable(std::string("a\r\n\t\x1b[2J\x7f\0", 10)), R"(a\r\n\t\x1b[2J\x7f\x00)");
   EXPECT_EQ(Printable("\xc2\x9b \xe2\x80\xa8 \xff \xc3"), R"(\xc2\x9b \xe2\x80\xa8 \xff \xc3)");
+  EXPECT_EQ(PrintableLines("a\n\tb\x1b\n"), "a\n\tb\\x1b\n");
   EXPECT_EQ(FormatLine("rule {}", "a\nb"), "rule a\\nb\n");
   EXPECT_EQ(PrintableMessage("no rule a\r\nflotilla: b\n"), "no rule a\\r\n  flotilla: b");
 }
