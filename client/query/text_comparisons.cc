@@ -88,6 +88,9 @@ class Finder {
     const std::string word = Word(parenthesis - 1);
     return absl::ascii_isalnum(word[0]) && std::ranges::count(kPassingWords, word) == 0;
   }
+  bool IsBeforeOperand(ptrdiff_t at) const {
+    return at < 0 || IsAny(at, "(,<>=") || std::ranges::count(kPassingWords, Word(at)) > 0;
+  }
   // REQUIRES: there is a token between them.
   std::string_view Text(ptrdiff_t begin, ptrdiff_t end) const {
     return {tokens_[begin].data(), tokens_[end - 1].data() + tokens_[end - 1].size()};
@@ -123,6 +126,8 @@ class Finder {
       first -= Is(first - 2, "MIN") || Is(first - 2, "MAX") ? 2 : 1;
       ++end;
     }
+    // A unary plus changes nothing.
+    if (Is(first - 1, "+") && IsBeforeOperand(first - 2)) --first;
     if (IsAny(first - 1, kArithmetic) || IsAny(end, kArithmetic)) return false;
     if (IsArrow(first - 2) || (IsArrow(first - 3) && Is(first - 1, ">"))) return false;
     return IsComparedAfter(end, counts_equality) || IsComparedBefore(first - 1, counts_equality);
@@ -148,7 +153,7 @@ class Finder {
     } else if (!TakeOperator(at, 1, counts_equality)) {
       return false;
     }
-    while (IsAny(at, "(+-.")) ++at;
+    while (IsAny(at, "(+-.") || Is(at, "SELECT")) ++at;
     if (!IsNumber(at) && std::ranges::count(kNumericWords, Word(at)) == 0) return false;
     for (++at; IsNumber(at) || IsAny(at, ".(");) at = After(at);
     // A concatenation is text.
@@ -175,11 +180,11 @@ std::vector<TextComparison> FindTextComparisons(std::string_view sql) {
 absl::Status CheckComparisons(std::string_view sql) {
   for (const TextComparison& comparison : FindTextComparisons(sql)) {
     if (!comparison.is_column) continue;
-    return sql::WithOffset(
-        absl::InvalidArgumentError(fmt::format("{0} is text, in which 9 is greater than 10: write "
-                                               "number({0}), or the number in quotes",
-                                               comparison.operand)),
-        comparison.operand.data() - sql.data());
+    return sql::WithOffset(absl::InvalidArgumentError(fmt::format(
+                               "{0} is text, in which 9 is greater than 10: write "
+                               "number({0}), or CAST({0} AS TEXT) for the order of text",
+                               comparison.operand)),
+                           comparison.operand.data() - sql.data());
   }
   return absl::OkStatus();
 }

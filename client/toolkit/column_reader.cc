@@ -68,6 +68,17 @@ bool HasDigitsOnlyBelowFirst(const std::vector<std::string>& lines) {
                      [&](const std::string& line) { return has_digit(line) || IsBlankLine(line); });
 }
 
+// As in "sku,price_2026" above "A1,5". `name` ends the first line.
+bool NamesColumnOfNumbers(std::string_view name, const std::vector<std::string>& lines) {
+  const auto ends_with_number = [](std::string_view line) {
+    const std::string_view last = line.substr(line.find_last_of(",;\t") + 1);
+    double number = 0;
+    return absl::SimpleAtod(ToAbsl(last), &number) || IsBlankLine(line);
+  };
+  return std::ranges::any_of(name, absl::ascii_isalpha) && !ends_with_number(name) &&
+         std::all_of(lines.begin() + 1, lines.end(), ends_with_number);
+}
+
 Fields SplitAtTabs(std::string_view line) {
   return absl::StrSplit(ToAbsl(line), absl::MaxSplits('\t', kMaxColumns));
 }
@@ -154,6 +165,7 @@ class ColumnReader final : public RecordReader {
     if (sample_.lines.size() == 1 || !ttl_digits_.empty()) return false;
     if (NamesKeyAndValue(fields)) return may_be_dump_;
     if (may_be_dump_ || options_.form == ByteForm::kHex) return false;
+    if (fields.size() > 1 && NamesColumnOfNumbers(fields.back(), sample_.lines)) return true;
     const auto is_of_data = [](char c) { return absl::ascii_isdigit(c) || absl::ascii_iscntrl(c); };
     return HasOnlyWords(fields) || (std::ranges::none_of(absl::StrJoin(fields, ""), is_of_data) &&
                                     HasDigitsOnlyBelowFirst(sample_.lines));

@@ -217,16 +217,19 @@ class Importer {
     return AmbiguousFirstRow();
   }
 
-  // A column without a type holds numbers if most of its fields are numbers. The others are then
-  // refused, because one "n/a" would otherwise turn all numbers into text.
+  // A column without a type holds numbers if most of its fields are numbers; a text that is
+  // repeated counts once. The others are then refused, because "n/a" would otherwise turn numbers
+  // into text.
   absl::Status InferKinds(bool has_header) {
     if (std::ranges::count(kinds_, FieldKind::kUnknown) == 0) return absl::OkStatus();
     const std::vector<FieldKind> declared = kinds_;
     std::vector<int64_t> lead_of_numbers(kinds_.size());
+    Fields last_texts(kinds_.size());
     RETURN_IF_ERROR(pass_->ForEachRecord(has_header, [&](const Fields& fields) {
       for (size_t i = 0; i < std::min(fields.size(), kinds_.size()); ++i) {
         if (declared[i] != FieldKind::kUnknown || toolkit::IsBlankLine(fields[i])) continue;
         const bool is_number = numbers_->IsNumber(fields[i]);
+        if (!is_number && std::exchange(last_texts[i], fields[i]) == fields[i]) continue;
         lead_of_numbers[i] += is_number ? 1 : -1;
         if (is_number) kinds_[i] = std::max(kinds_[i], numbers_->KindOf(fields[i]));
       }

@@ -162,9 +162,10 @@ TEST_F(LoadDumpTest, AnAmbiguousFirstRowIsRefusedUntilAFlagDecides) {
   EXPECT_THAT(Load("d", sorted), HasSubstr("line 1: it may be a header or a record"));
   EXPECT_EQ(Load("d", sorted, {"--header"}), "user=Ann");
   EXPECT_EQ(Load("d", sorted, {"--no-header"}), "key=value user=Ann");
-  for (const char* text : {"id,name\na,1\n", "sku,price\na,1\n", "Part name;Größe\r\na;1\r\n",
-                           "sku\tunit_price\na\t1\n", "\"sku\",\"price\"\na,1\n",
-                           "Order #,Total\na,1\n", "Name,Unit Price ($)\na,1\n\n"}) {
+  for (const char* text :
+       {"id,name\na,1\n", "sku,price\na,1\n", "sku,price_2026\na,1\n", "Part name;Größe\r\na;1\r\n",
+        "sku\tunit_price\na\t1\n", "\"sku\",\"price\"\na,1\n", "Order #,Total\na,1\n",
+        "Name,Unit Price ($)\na,1\n\n"}) {
     EXPECT_THAT(Load("d", text), AllOf(HasSubstr("line 1: it may be a header or a record"),
                                        HasSubstr("--header"), HasSubstr("--no-header")));
     EXPECT_EQ(Load("d", text, {"--header"}), "a=1") << text;

@@ -195,8 +195,9 @@ TEST_F(ExecutionTest, PartsOfKeysAndValues) {
 TEST_F(ExecutionTest, NumbersAreNotComparedOrSortedAsText) {
   const auto is_refused = HasSubstr("write number(value)");
   pairs_ = {{"a", "9"}, {"b", "10"}, {"c", "100"}, {"d", "25"}};
-  for (const char* where : {"value > 20", "20<=value", "(value) NOT BETWEEN -1 AND 5",
-                            "size > 0 AND value<.5", "size < value", "value > length(key)"}) {
+  for (const char* where :
+       {"value > 20", "20<=value", "(value) NOT BETWEEN -1 AND 5", "size > 0 AND value<.5",
+        "size < value", "value > length(key)", "+value > 20", "value > (SELECT 20)"}) {
     EXPECT_THAT(Run(Make().With(&Query::where, where), 2), is_refused) << where;
   }
   for (const char* where :
