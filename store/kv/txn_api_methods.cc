@@ -1,5 +1,6 @@
 // The descriptors of TxnApi's methods.
 #include "absl/strings/str_cat.h"
+#include "common/base/request_sources.h"
 #include "store/kv/txn_api.h"
 #include "store/request/method.h"
 
@@ -34,8 +35,16 @@ bool AddsData(const kvrpcpb::PrewriteRequest& request) {
   return PutsValues(request) && !UsesReserve(request);
 }
 
+bool DeletesPartOfRange(const kvrpcpb::PrewriteRequest& request) {
+  return request.context().request_source() == kRangeDeletionSource;
+}
+
 void AuditPrewrite(const kvrpcpb::PrewriteRequest& request, AuditedRequest& audit) {
   const std::string transaction = absl::StrCat(" in transaction ", request.start_version());
+  if (DeletesPartOfRange(request)) {
+    audit.Destroy("delete from", "transactional keys",
+                  absl::StrCat(request.mutations_size(), " of a range", transaction));
+  }
   for (const kvrpcpb::Mutation& mutation : request.mutations()) {
     if (mutation.op() == kvrpcpb::Put || mutation.op() == kvrpcpb::Insert) {
       audit.Write("put" + transaction, mutation.key());
@@ -47,7 +56,8 @@ void AuditPrewrite(const kvrpcpb::PrewriteRequest& request, AuditedRequest& audi
   }
 }
 
-bool DropsDatabase(const kvrpcpb::PrewriteRequest& request, const KeyCodec& codec) {
+bool IsDestructive(const kvrpcpb::PrewriteRequest& request, const KeyCodec& codec) {
+  if (DeletesPartOfRange(request)) return true;
   return std::ranges::any_of(request.mutations(), [&codec](const kvrpcpb::Mutation& mutation) {
     return !DatabaseDroppedBy(mutation, codec).empty();
   });
@@ -84,7 +94,7 @@ void TxnApi::AddMethods(Methods& methods) {
   AddTxnReads(this, methods);
   methods.Add(&TxnApi::KvPrewrite, this,
               {"tikvpb.Tikv/KvPrewrite", kApplications, WorkClass::kWrite, KeysOfPrewrite,
-               AuditPrewrite, AddsData, DropsDatabase, UsesReserve});
+               AuditPrewrite, AddsData, IsDestructive, UsesReserve});
   methods.Add(&TxnApi::KvPessimisticLock, this,
               {"tikvpb.Tikv/KvPessimisticLock", kApplications, WorkClass::kLock, KeysOfLocks});
   // Stores carry out UnsafeDestroyRange with this.

@@ -267,6 +267,9 @@ class QuotasTest(unittest.TestCase):
         cluster.as_user("shop", *ORDERS, "db", "drop", "notes", "--yes")
         cluster.as_user("shop", *ORDERS, "kv", "delete", "--prefix", "la", "--yes")
         harness.await_that("it recovers", lambda: put().returncode == 0)
+        cluster.as_user("shop", *ORDERS, TXN, "kv", "put", "gone/1", "v")
+        cluster.as_user("shop", *ORDERS, TXN, "kv", "delete", "--prefix", "gone/")
+        cluster.audited(r"shop .*delete from keyspace orders +transactional keys: .?1 of a range")
         for pattern in "drop from keyspace orders +database: notes", 'delete from keyspace orders +raw keys: "la"', 'put: "more"':
             cluster.audited(r"shop +127\.0\.0\.1:\d+ .*" + pattern)
 

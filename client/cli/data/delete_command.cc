@@ -12,7 +12,9 @@
 #include "client/cli/data/kv_keys.h"
 #include "client/cli/data/left_out.h"
 #include "client/cli/option_values.h"
+#include "client/sdk/txn/engine.h"
 #include "client/toolkit/table.h"
+#include "common/base/request_sources.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::cli {
@@ -153,6 +155,10 @@ class DeleteCommand final : public ResultCommand {
     std::optional<uint64_t> count;
     if (context.transactional) {
       ASSIGN_OR_RETURN(client::TxnClient* const client, context.session.transactions());
+      // Stores cannot tell these transactions from others, which they do not audit.
+      if (auto* const engine = static_cast<client::txn::Engine*>(client->engine())) {
+        engine->core().set_request_source(kRangeDeletionSource);
+      }
       ASSIGN_OR_RETURN(count, TxnRangeDeleter(&context, client, range).Run());
     } else {
       ASSIGN_OR_RETURN(client::RawClient* const client, context.session.raw());
