@@ -260,8 +260,8 @@ void WriteConfig(const PageCall& call, const ScheduleConfig& schedule, JsonWrite
 }
 
 absl::StatusOr<std::optional<uint64_t>> TtlOf(const PageCall& call) {
+  if (http::FindParameter(call.request.query, "ttlSecond") == nullptr) return std::nullopt;
   const std::string text = Parameter(call.request, "ttlSecond");
-  if (text.empty()) return std::nullopt;
   int64_t seconds = 0;
   if (!absl::SimpleAtoi(text, &seconds)) {
     return absl::InvalidArgumentError(absl::StrCat("ttlSecond \"", text, "\" is not a number"));

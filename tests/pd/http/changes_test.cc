@@ -126,6 +126,7 @@ TEST_F(ChangesTest, OptionsThatCannotBeChangedSaySo) {
   EXPECT_THAT(Post("/config", R"({"max-replicas":0})"), HasSubstr("400 "));
   EXPECT_THAT(Post("/config", R"({"max-replicas":[3]})"), HasSubstr("400 "));
   EXPECT_THAT(Post("/config", "3"), HasSubstr("400 "));
+  EXPECT_THAT(Post("/config?ttlSecond=", R"({"max-replicas":4})"), HasSubstr("400 "));
   EXPECT_THAT(Post("/config?ttlSecond=soon", R"({"max-replicas":4})"), HasSubstr("400 "));
   EXPECT_EQ(Config().replica.max_replicas, 3u);
 }
