@@ -210,19 +210,23 @@ std::vector<std::string> DescribeSharedLocations(const ClusterState& state) {
   for (const char* const label : {"host", "node", "zone"}) {
     std::set<std::string> places;
     size_t regions = 0;
+    bool has_others = false;
     for (const pdpb::Region& region : state.regions) {
-      std::set<std::string> values;
+      std::map<std::string, std::set<uint64_t>> stores_by_place;
       for (const metapb::Peer& peer : region.region().peers())
-        values.insert(labels[peer.store_id()][label]);
-      if (region.region().peers_size() < 2 || values.size() > 1 || values.contains("")) continue;
-      regions += state.CountLike(region.region().id());
-      places.insert(ToText(*values.begin()));
+        stores_by_place[labels[peer.store_id()][label]].insert(peer.store_id());
+      for (const auto& [place, stores] : stores_by_place) {
+        if (place.empty() || stores.size() < 2 || !HasQuorum(region.region(), stores)) continue;
+        regions += state.CountLike(region.region().id());
+        places.insert(ToText(place));
+        has_others |= stores_by_place.size() > 1;
+      }
     }
     if (regions == 0) continue;
-    notes.push_back(
-        fmt::format("all replicas of {} share one {} ({}), so its failure stops them: run stores "
-                    "in others, and if schedule.location-labels is set, list the label in it",
-                    Counted(regions, "region"), label, fmt::join(places, ", ")));
+    notes.push_back(fmt::format(
+        "{} replicas of {} share one {} ({}), so its failure stops them: run stores in others, and "
+        "if schedule.location-labels is set, list the label in it",
+        has_others ? "most" : "all", Counted(regions, "region"), label, fmt::join(places, ", ")));
   }
   return notes;
 }
