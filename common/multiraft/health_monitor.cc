@@ -7,19 +7,17 @@
 namespace flotilla::multiraft {
 namespace {
 
-// A successor's recent stalls are shorter than this host's by this factor. Under a common cause all
-// hosts stall in turn, and moving leaders would only add work.
-constexpr uint64_t kClearlyBetter = 4;
 constexpr uint64_t kPdPatienceMs = 3000;
 constexpr uint64_t kCongestedMs = 300;
-// These two are counted in election timeouts.
-constexpr uint64_t kStallPeriod = 10;
+constexpr int kMaxBadLinks = 64;
+// It is counted in election timeouts.
 constexpr uint64_t kSyncMemory = 30;
 constexpr size_t kMinSyncSamples = 5;
 constexpr size_t kMaxSyncSamples = 7;
 // A link's delay is the third longest of its last round trips. That shows a steady loss of packets,
 // but not a single pause.
 constexpr size_t kRoundTrips = 80;
+constexpr size_t kPresentRoundTrips = 10;
 constexpr size_t kIgnoredRoundTrips = 2;
 constexpr size_t kPendingRoundTrips = 2;
 // A tick that is so late shows that threads wait for a core.
@@ -46,10 +44,10 @@ uint64_t HealthMonitor::Stall::Update(const StageState& now) {
   return ticks;
 }
 
-uint64_t HealthMonitor::RecentMaximum::Update(uint64_t value, bool begins_period) {
-  if (begins_period) previous = std::exchange(present, 0);
-  present = std::max(present, value);
-  return std::max(present, previous);
+uint64_t HealthMonitor::RecentMaximum::Update(uint64_t value, size_t count) {
+  values.push_back(value);
+  if (values.size() > count) values.pop_front();
+  return std::ranges::max(values);
 }
 
 // A link is compared with its own best time, because a distant zone is no fault.
@@ -57,12 +55,19 @@ void HealthMonitor::Partner::AddRoundTrip(int64_t micros) {
   fastest_us = std::min(fastest_us, micros);
   round_trips_us.push_back(micros);
   if (round_trips_us.size() > kRoundTrips) round_trips_us.pop_front();
-  // The newest ones may still be excused.
   if (round_trips_us.size() <= kIgnoredRoundTrips + kPendingRoundTrips) return;
+  delay_ms = DelayOfLast(kRoundTrips);
+  present_delay_ms = DelayOfLast(kPresentRoundTrips);
+}
+
+uint64_t HealthMonitor::Partner::DelayOfLast(size_t count) const {
+  const auto end = round_trips_us.end();
   std::array<int64_t, kIgnoredRoundTrips + 1> longest = {};
-  std::partial_sort_copy(round_trips_us.begin(), round_trips_us.end() - kPendingRoundTrips,
-                         longest.begin(), longest.end(), std::greater<>());
-  delay_ms = static_cast<uint64_t>(longest.back() - fastest_us) / 1000;
+  // The newest ones may still be excused.
+  std::partial_sort_copy(end - static_cast<ptrdiff_t>(std::min(count, round_trips_us.size())),
+                         end - kPendingRoundTrips, longest.begin(), longest.end(),
+                         std::greater<>());
+  return static_cast<uint64_t>(longest.back() - fastest_us) / 1000;
 }
 
 void HealthMonitor::Partner::ExcuseRoundTrips() {
@@ -90,22 +95,28 @@ std::vector<net::Envelope> HealthMonitor::Tick(const Readings& readings, env::In
   return MakeProbes(WholeMicros(now.time_since_epoch()));
 }
 
+// An earlier stall is forgotten soon, because it must not keep a host from replacing a leader whose
+// disk hangs now.
 void HealthMonitor::MeasureStalls(const Readings& readings) {
+  const uint64_t timeout = config_->election_timeout_ticks;
+  unsynced_for_ = readings.log.steps == log_.last.steps ? unsynced_for_ + 1 : 0;
   const uint64_t log = log_.Update(readings.log);
+  const uint64_t read = readers_.Update(readings.readers);
   const uint64_t raft = readings.missed_raft_ticks;
   uint64_t apply = 0;
   appliers_.resize(readings.appliers.size());
   for (size_t i = 0; i < appliers_.size(); ++i)
     apply = std::max(apply, appliers_[i].Update(readings.appliers[i]));
-  const bool begins_period = tick_ % (kStallPeriod * config_->election_timeout_ticks) == 0;
+  symptoms_.set_unsynced_ms(MillisOf(unsynced_for_));
   symptoms_.set_log_stall_ms(MillisOf(log));
+  symptoms_.set_read_stall_ms(MillisOf(read));
   symptoms_.set_apply_stall_ms(MillisOf(apply));
   symptoms_.set_raft_stall_ms(MillisOf(raft));
   symptoms_.set_recent_stall_ms(
-      MillisOf(recent_stalls_.Update(std::max({log, apply, raft}), begins_period)));
+      MillisOf(recent_stalls_.Update(std::max({log, read, apply, raft}), timeout * 3 / 2)));
   if (!pd_silent_for_.has_value()) return;
   symptoms_.set_recent_pd_silence_ms(
-      MillisOf(recent_pd_silences_.Update(++*pd_silent_for_, begins_period)));
+      MillisOf(recent_pd_silences_.Update(++*pd_silent_for_, 3 * timeout)));
 }
 
 void HealthMonitor::MeasureSyncs(env::Duration fastest) {
@@ -128,63 +139,73 @@ void HealthMonitor::MeasureLinks() {
   std::erase_if(partners_, [tick = tick_](const auto& one) {
     return std::max(one.second.shares_until, one.second.asks_until) < tick;
   });
-  std::vector<uint64_t> delays;
-  std::vector<uint64_t> silences;
-  std::vector<uint64_t> blockages;
+  std::optional<uint64_t> delay_ms;
+  std::optional<uint64_t> silent_for;
+  std::optional<uint64_t> blocked_for;
+  const auto lower = [](std::optional<uint64_t>& least, uint64_t value) {
+    least = std::min(least.value_or(value), value);
+  };
   for (auto& [id, partner] : partners_) {
+    const bool is_alive = partner.alive_until >= tick_;
     ++partner.silent_for;
-    partner.blocked_for = partner.alive_until >= tick_ ? partner.blocked_for + 1 : 0;
+    partner.blocked_for = is_alive ? partner.blocked_for + 1 : 0;
+    partner.congested_for =
+        partner.present_delay_ms >= kCongestedMs ? partner.congested_for + 1 : 0;
     if (partner.alive_until == 0) continue;
     if (symptoms_.is_busy() || partner.symptoms.is_busy()) partner.ExcuseRoundTrips();
-    delays.push_back(partner.delay_ms);
-    silences.push_back(partner.silent_for);
-    blockages.push_back(partner.blocked_for);
+    lower(silent_for, partner.silent_for);
+    if (!is_alive) continue;
+    lower(blocked_for, partner.blocked_for);
+    // The link to a new or a busy partner has not shown that it is good.
+    if (partner.round_trips_us.size() >= kPresentRoundTrips && !partner.symptoms.is_busy()) {
+      lower(delay_ms, partner.delay_ms);
+    }
   }
-  symptoms_.set_delay_ms(LowerMedian(delays));
-  congested_for_ = symptoms_.delay_ms() >= kCongestedMs ? congested_for_ + 1 : 0;
-  symptoms_.set_silent_ms(MillisOf(LowerMedian(silences)));
-  symptoms_.set_blocked_ms(MillisOf(LowerMedian(blockages)));
+  symptoms_.set_delay_ms(delay_ms.value_or(0));
+  symptoms_.set_silent_ms(MillisOf(silent_for.value_or(0)));
+  symptoms_.set_blocked_ms(MillisOf(blocked_for.value_or(0)));
 }
 
 std::shared_ptr<const Handicap> HealthMonitor::FindHandicap() const {
   const uint64_t timeout = config_->election_timeout_ticks;
-  Handicap handicap;
-  // Applying may wait for a flush, so it gets more time.
-  if (symptoms_.apply_stall_ms() >= MillisOf(timeout * 5 / 2))
-    handicap.stall = "it applies no entries";
-  if (symptoms_.log_stall_ms() >= MillisOf(timeout)) handicap.stall = "its log does not sync";
-  uint64_t lasted_ms = std::max(symptoms_.log_stall_ms(), symptoms_.apply_stall_ms());
+  Handicap own;
+  own.election_timeout_ms = MillisOf(timeout);
+  // Applying may wait for a flush, and a read for a queue of others, so they get more time.
+  const uint64_t patience_ms = MillisOf(timeout * 5 / 2);
+  if (symptoms_.read_stall_ms() >= patience_ms) own.stall = "it reads nothing from its disk";
+  if (symptoms_.apply_stall_ms() >= patience_ms) own.stall = "it applies no entries";
+  own.is_log_stalled = symptoms_.log_stall_ms() >= own.election_timeout_ms;
+  if (own.is_log_stalled) own.stall = "its log does not sync";
+  own.stall_ms =
+      std::max({symptoms_.log_stall_ms(), symptoms_.apply_stall_ms(), symptoms_.read_stall_ms()});
+  if (const uint64_t silent_ms = MillisOf(pd_silent_for_.value_or(0));
+      silent_ms >= std::max(kPdPatienceMs, own.election_timeout_ms)) {
+    own.without_pd_ms = silent_ms;
+  }
+  const auto has_bad_link = [timeout](const auto& entry) {
+    return entry.second.blocked_for > 2 * timeout || entry.second.congested_for >= 3 * timeout;
+  };
+  if (own.stall.empty() && own.without_pd_ms == 0 && std::ranges::none_of(partners_, has_bad_link))
+    return nullptr;
   for (const auto& [id, partner] : partners_) {
-    if (partner.blocked_for <= 2 * timeout) continue;
-    handicap.blocked[id] = partner.blocked_for;
-    if (handicap.stall.empty()) lasted_ms = std::max(lasted_ms, MillisOf(partner.blocked_for));
+    if (partner.alive_until >= tick_) own.partners[id] = Describe(partner, own);
   }
-  bool lacks_only_pd = false;
-  // A minority of blocked links may leave each group a quorum, so it must not hide another cause.
-  if (handicap.stall.empty() && symptoms_.blocked_ms() <= MillisOf(2 * timeout)) {
-    // A leader needs timestamps for transactions and feeds, and PD cannot tell it to hand over.
-    const uint64_t without_pd_ms = MillisOf(pd_silent_for_.value_or(0));
-    lacks_only_pd = without_pd_ms >= std::max(kPdPatienceMs, MillisOf(timeout));
-    // PD's transfers fail behind a full link, because no successor catches up in time.
-    handicap.is_only_slow = !lacks_only_pd && congested_for_ >= 3 * timeout;
-    if (lacks_only_pd || handicap.is_only_slow) {
-      lasted_ms = lacks_only_pd ? without_pd_ms : MillisOf(timeout);
-      handicap.stall = lacks_only_pd ? "it does not reach PD" : "its links are congested";
-    }
-  }
-  if (handicap.stall.empty() && handicap.blocked.empty()) return nullptr;
-  for (const auto& [id, partner] : partners_) {
-    const uint64_t its_silence_ms = partner.symptoms.recent_pd_silence_ms();
-    if (lacks_only_pd && (its_silence_ms == 0 || its_silence_ms > kPdPatienceMs / 2)) continue;
-    if (handicap.is_only_slow &&
-        partner.symptoms.delay_ms() > symptoms_.delay_ms() / kClearlyBetter)
-      continue;
-    if (partner.alive_until >= tick_ && partner.symptoms.blocked_ms() < MillisOf(timeout) &&
-        partner.symptoms.recent_stall_ms() <= lasted_ms / kClearlyBetter) {
-      handicap.successors.insert(id);
-    }
-  }
-  return std::make_shared<const Handicap>(std::move(handicap));
+  return std::make_shared<const Handicap>(std::move(own));
+}
+
+Handicap::Partner HealthMonitor::Describe(const Partner& partner, const Handicap& own) const {
+  const uint64_t timeout = config_->election_timeout_ticks;
+  const liveness::v1::Symptoms& theirs = partner.symptoms;
+  const uint64_t probe_age_ms = MillisOf(tick_ + timeout - partner.alive_until);
+  const uint64_t pd_silence_ms = theirs.recent_pd_silence_ms();
+  return {.blocked_ms = MillisOf(partner.blocked_for),
+          .congestion_ms = partner.congested_for >= 3 * timeout ? partner.present_delay_ms : 0,
+          .stall_ms = theirs.recent_stall_ms(),
+          // An idle partner may not have noticed yet that all disks have stopped.
+          .has_synced =
+              !own.is_log_stalled || theirs.unsynced_ms() + probe_age_ms < symptoms_.log_stall_ms(),
+          .reaches_pd = pd_silence_ms != 0 && pd_silence_ms <= kPdPatienceMs / 2,
+          .bad_links = partner.bad_links};
 }
 
 std::vector<net::Envelope> HealthMonitor::MakeProbes(int64_t now_us) const {
@@ -192,6 +213,15 @@ std::vector<net::Envelope> HealthMonitor::MakeProbes(int64_t now_us) const {
   probe.set_sent_us(now_us);
   probe.set_started_us(WholeMicros(started_at_.time_since_epoch()));
   *probe.mutable_symptoms() = symptoms_;
+  for (const auto& [id, partner] : partners_) {
+    const bool is_bad = partner.blocked_for >= config_->election_timeout_ticks ||
+                        partner.present_delay_ms > kCongestedMs / kClearlyBetter;
+    if (!is_bad || probe.bad_links_size() == kMaxBadLinks) continue;
+    liveness::v1::Link& link = *probe.add_bad_links();
+    link.set_to(id.value());
+    link.set_delay_ms(partner.present_delay_ms);
+    link.set_blocked_ms(MillisOf(partner.blocked_for));
+  }
   std::vector<net::Envelope> probes;
   for (const bool is_beside_entries : {false, true}) {
     if (is_beside_entries && tick_ / config_->heartbeat_ticks % 2 == 0) break;
@@ -220,11 +250,12 @@ void HealthMonitor::OnProbe(const net::Envelope& envelope, env::Instant now) {
   if (!probe.is_only_answer()) partner.asks_until = tick_ + kPartnerTicks;
   partner.alive_until = tick_ + config_->election_timeout_ticks;
   partner.symptoms = probe.symptoms();
+  partner.bad_links.assign(probe.bad_links().begin(), probe.bad_links().end());
   // The partner has restarted. Its old delays would make this host look unfit to succeed a leader.
   if (std::exchange(partner.started_us, probe.started_us()) != probe.started_us()) {
     partner.lanes = {};
     partner.round_trips_us.clear();
-    partner.delay_ms = 0;
+    partner.delay_ms = partner.present_delay_ms = 0;
   }
   Lane& lane = partner.lanes[probe.is_beside_entries()];
   lane.sent_us = probe.sent_us();
@@ -256,6 +287,11 @@ void HealthMonitor::TakeContacts(Contacts& contacts) {
   }
   contacts.partners.clear();
   contacts.answered_appends.clear();
+}
+
+bool HealthMonitor::WantsSync() const {
+  MutexLock lock(mutex_);
+  return !log_.last.has_work && unsynced_for_ + 1 >= config_->election_timeout_ticks / 2;
 }
 
 std::shared_ptr<const Handicap> HealthMonitor::handicap() const {

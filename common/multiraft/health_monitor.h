@@ -14,29 +14,16 @@
 #include <map>
 #include <memory>
 #include <optional>
-#include <set>
-#include <string_view>
 #include <utility>
 #include <vector>
 
 #include "absl/container/flat_hash_set.h"
 #include "common/base/mutex.h"
+#include "common/multiraft/fitness.h"
 #include "common/multiraft/host.h"
 #include "flotilla/liveness.pb.h"
 
 namespace flotilla::multiraft {
-
-// What keeps this host from serving as a leader.
-struct Handicap {
-  // What has stopped, in words. Empty: only some links have.
-  std::string_view stall;
-  // It still makes progress, so a transfer gets more time.
-  bool is_only_slow = false;
-  // For so many ticks these partners have been alive, but out of the reach of entries.
-  std::map<StoreId, uint64_t> blocked;
-  // The partners that are clearly better off.
-  std::set<StoreId> successors;
-};
 
 // What a raft worker has seen since its last tick.
 struct Contacts {
@@ -49,12 +36,9 @@ class HealthMonitor {
   // Each group names its partners once in so many ticks.
   static constexpr uint64_t kPartnerTicks = 50;
 
-  struct StageState {
-    bool has_work = false;
-    uint64_t steps = 0;
-  };
   struct Readings {
     StageState log;
+    StageState readers = {};
     std::vector<StageState> appliers = {};
     uint32_t missed_raft_ticks = 0;
     env::Duration fastest_sync = env::Duration::max();
@@ -72,6 +56,8 @@ class HealthMonitor {
   // Empties `contacts`.
   void TakeContacts(Contacts& contacts);
 
+  // The log has been idle for so long that only a sync can show that its disk works.
+  bool WantsSync() const;
   // Null: there is none.
   std::shared_ptr<const Handicap> handicap() const;
   liveness::v1::ServerHealth Report() const;
@@ -85,11 +71,10 @@ class HealthMonitor {
     uint64_t ticks = 0;
   };
   struct RecentMaximum {
-    // Returns the largest value of the present period and of the previous one.
-    uint64_t Update(uint64_t value, bool begins_period);
+    // Returns the largest of the last `count` values.
+    uint64_t Update(uint64_t value, size_t count);
 
-    uint64_t present = 0;
-    uint64_t previous = 0;
+    std::deque<uint64_t> values;
   };
   // One of the two connections to a partner.
   struct Lane {
@@ -100,6 +85,7 @@ class HealthMonitor {
   };
   struct Partner {
     void AddRoundTrip(int64_t micros);
+    uint64_t DelayOfLast(size_t count) const;
     // The latest round trips may have waited for a thread, and not for the network.
     void ExcuseRoundTrips();
 
@@ -113,8 +99,13 @@ class HealthMonitor {
     uint64_t blocked_for = 0;
     std::deque<int64_t> round_trips_us;
     int64_t fastest_us = INT64_MAX;
+    // The first is of all these round trips, and the second of the last few.
     uint64_t delay_ms = 0;
+    uint64_t present_delay_ms = 0;
+    uint64_t congested_for = 0;
+    // These are from its last probe.
     liveness::v1::Symptoms symptoms;
+    std::vector<liveness::v1::Link> bad_links;
   };
 
   uint64_t MillisOf(uint64_t ticks) const;
@@ -122,16 +113,19 @@ class HealthMonitor {
   void MeasureSyncs(env::Duration fastest) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void MeasureLinks() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   std::shared_ptr<const Handicap> FindHandicap() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  Handicap::Partner Describe(const Partner& partner, const Handicap& own) const
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   std::vector<net::Envelope> MakeProbes(int64_t now_us) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   const HostConfig* const config_;
   mutable Mutex mutex_;
   uint64_t tick_ ABSL_GUARDED_BY(mutex_) = 0;
-  uint64_t congested_for_ ABSL_GUARDED_BY(mutex_) = 0;
+  uint64_t unsynced_for_ ABSL_GUARDED_BY(mutex_) = 0;
   env::Instant started_at_ ABSL_GUARDED_BY(mutex_);
   env::Instant ticked_at_ ABSL_GUARDED_BY(mutex_);
   env::Instant last_backlog_ ABSL_GUARDED_BY(mutex_) = env::Instant::min();
   Stall log_ ABSL_GUARDED_BY(mutex_);
+  Stall readers_ ABSL_GUARDED_BY(mutex_);
   std::vector<Stall> appliers_ ABSL_GUARDED_BY(mutex_);
   RecentMaximum recent_stalls_ ABSL_GUARDED_BY(mutex_);
   RecentMaximum recent_pd_silences_ ABSL_GUARDED_BY(mutex_);

@@ -43,6 +43,7 @@ class Host::Impl {
         tenant_(dependencies.tenant),
         log_engine_(dependencies.log_engine),
         kv_engine_(dependencies.kv_engine),
+        readers_(dependencies.readers),
         metrics_(*dependencies.metrics),
         slow_log_(config.slow_after),
         router_(config.raft_workers, config.inbox_capacity, config.max_received_bytes),
@@ -133,7 +134,8 @@ class Host::Impl {
   raftlog::LogWriter& log_writer() { return log_writer_; }
   const env::Clock& clock() const { return *clock_; }
   QueueLengths Queues() const {
-    QueueLengths queues{.log_bytes = log_writer_.queued_bytes()};
+    QueueLengths queues{.log_bytes = log_writer_.queued_bytes(),
+                        .log_writes = log_writer_.queued_writes()};
     for (int i = 0; i < router_.workers(); ++i) {
       queues.inbox_messages = std::max<uint64_t>(queues.inbox_messages, router_.worker(i).size());
     }
@@ -150,7 +152,8 @@ class Host::Impl {
   };
 
   void Tick(net::Transport& transport) {
-    HealthMonitor::Readings readings{.log = {log_writer_.queued_bytes() > 0, log_writer_.syncs()},
+    HealthMonitor::Readings readings{.log = {log_writer_.has_work(), log_writer_.syncs()},
+                                     .readers = readers_ ? readers_() : StageState(),
                                      .fastest_sync = log_writer_.TakeFastestSync(),
                                      .last_backlog = transport.last_backlog(),
                                      .wall_ms = clock_->WallMillis()};
@@ -163,6 +166,7 @@ class Host::Impl {
       readings.appliers.push_back({worker->has_work(), worker->batches()});
     std::vector<net::Envelope> probes = health_.Tick(readings, clock_->Now());
     if (!probes.empty()) transport.SendAll(probes);
+    if (health_.WantsSync()) log_writer_.Probe();
   }
 
   // Measured here, because a stalled stage would not report its own queue.
@@ -208,6 +212,7 @@ class Host::Impl {
   Tenant* const tenant_;
   raftlog::LogEngine* const log_engine_;
   engine::KvEngine* const kv_engine_;
+  const std::function<StageState()> readers_;
   HostMetrics metrics_;
   HealthMonitor health_{&config_};
   env::SlowLog slow_log_;

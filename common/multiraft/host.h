@@ -8,6 +8,7 @@
 
 #include <array>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <variant>
 
@@ -134,6 +135,12 @@ struct GroupSpec {
   std::shared_ptr<LeaderLease> lease;
 };
 
+// A thread has stalled if it has work, and its steps do not grow.
+struct StageState {
+  bool has_work = false;
+  uint64_t steps = 0;
+};
+
 struct HostDependencies {
   const env::Clock* clock = nullptr;
   env::Random random{0};
@@ -147,6 +154,8 @@ struct HostDependencies {
   env::FailStop* fail_stop = nullptr;
   // The disk of the log; null: it has room.
   const disk::DiskReserve* disk = nullptr;
+  // Of the tenant's threads that read the disk; null: it has none.
+  std::function<StageState()> readers = nullptr;
 };
 
 // By the index of the type in raft::MessageBody.
@@ -166,6 +175,7 @@ struct GroupStatus {
 struct QueueLengths {
   uint64_t inbox_messages = 0;  // For a raft worker.
   uint64_t log_bytes = 0;       // For the log's disk.
+  uint64_t log_writes = 0;      // For the log's disk; some have only answers that wait for others.
   uint64_t apply_bytes = 0;     // For an apply worker.
 };
 

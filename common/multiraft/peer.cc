@@ -212,9 +212,10 @@ void Peer::AddRead(ReadRequest read) {
     return;
   }
   // A follower that has stalled would keep the read until its deadline.
-  if (env_->health.handicap != nullptr && !env_->health.handicap->is_only_slow &&
-      node_->role() != raft::Role::kLeader && IsUnfit())
-    return std::move(read.callback)(delegate_->NotLeader(node_->leader()));
+  if (env_->health.handicap != nullptr && node_->role() != raft::Role::kLeader) {
+    if (const auto unfit = unfitness(); unfit && unfit->cause != Unfitness::Cause::kCongested)
+      return std::move(read.callback)(delegate_->NotLeader(node_->leader()));
+  }
   Wake();
   hibernation_->OnRead();
   if (lease_.ValidAt(env_->round.now)) {
@@ -231,7 +232,12 @@ void Peer::Step(net::Envelope envelope, bool overloaded) {
   const bool accepted = delegate_->AcceptMessage(envelope);
   raft::Message& message = envelope.message;
   const auto* append = std::get_if<raft::AppendRequest>(&message.body);
-  if (!accepted || message.to != peer_id_ ||
+  // Its answer would wait behind the earlier ones, and the sender repeats it for as long as it
+  // takes.
+  const bool waits_for_hung_log =
+      env_->IsLogStalled() && writes_.under_way > 0 &&
+      (append != nullptr || std::holds_alternative<raft::VoteRequest>(message.body));
+  if (!accepted || message.to != peer_id_ || waits_for_hung_log ||
       (overloaded && append != nullptr && !append->entries.empty())) {
     env_->metrics->messages_dropped.Increment();
     return;
@@ -286,7 +292,7 @@ void Peer::Tick() {
     hibernation_->TickLeader(lease_.TakeUsed(), /*is_ready=*/ready_term_ == node_->term());
   }
   const uint64_t round_before = node_->HeartbeatRound();
-  node_->SetReluctant(IsUnfit());
+  node_->SetReluctant(unfitness().has_value());
   node_->Tick();
   ticks_since_leader_ = std::min(ticks_since_leader_ + 1, env_->config->election_timeout_ticks);
   reads_.Tick(now);

@@ -22,6 +22,7 @@
 #include <optional>
 #include <vector>
 
+#include "common/multiraft/fitness.h"
 #include "common/multiraft/hibernation.h"
 #include "common/multiraft/host.h"
 #include "common/multiraft/lease.h"
@@ -125,10 +126,10 @@ class Peer final : public PeerHandle {
   bool DeclinesLeadership(const raft::Message& message);
   bool MayLeadSoon() const;
   absl::Status StartTransfer(PeerId target);
-  // Whether this host cannot serve the group, while a quorum of the other voters could.
-  bool IsUnfit() const;
+  // None unless this host cannot serve the group, while a quorum of the other voters could.
+  std::optional<Unfitness> unfitness() const;
   void MaybeResign();
-  PeerId FittestSuccessor() const;
+  PeerId FittestOf(std::vector<PeerId> successors) const;
 
   // Constant after construction.
   const RegionId region_id_;

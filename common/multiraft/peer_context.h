@@ -114,6 +114,9 @@ struct PeerEnvironment {
   std::vector<class Peer*> touched;
   Round round;
 
+  bool IsLogStalled() const {
+    return health.handicap != nullptr && health.handicap->is_log_stalled;
+  }
   bool IsApplyBusy() const { return round.apply_queue_bytes > config->max_apply_queue_bytes / 4; }
 };
 

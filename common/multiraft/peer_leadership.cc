@@ -1,6 +1,7 @@
 // The part of Peer that gives and takes leadership. See peer.h.
 #include <algorithm>
 #include <optional>
+#include <utility>
 #include <variant>
 #include <vector>
 
@@ -9,7 +10,6 @@
 #include "common/multiraft/peer.h"
 #include "common/multiraft/transferee.h"
 #include "common/raft/membership.h"
-#include "common/raft/quorum.h"
 
 namespace flotilla::multiraft {
 namespace {
@@ -18,31 +18,19 @@ namespace {
 constexpr uint64_t kResignationMemory = 600;
 constexpr uint32_t kMaxPatienceDoublings = 8;
 
-template <typename Predicate>
-bool IsQuorum(const raft::ConfState& conf, Predicate counts) {
-  const auto vote_of = [&](PeerId voter) { return std::optional<bool>(counts(voter)); };
-  return raft::JointVote(conf.voters, conf.voters_outgoing, vote_of) == raft::VoteResult::kWon;
-}
-
 }  // namespace
 
-bool Peer::IsUnfit() const {
+std::optional<Unfitness> Peer::unfitness() const {
   const Handicap* const handicap = env_->health.handicap.get();
   if (handicap == nullptr) [[likely]]
-    return false;
+    return std::nullopt;
   // If all links are narrow, a large entry blocks them under any leader. Each leader is therefore
   // more patient than the last time, until one lets the entry pass.
   const bool leads_again = node_->role() == raft::Role::kLeader && resigned_.term != node_->term();
-  const uint64_t patience = uint64_t{2} * env_->config->election_timeout_ticks
-                            << (leads_again ? resigned_.count : 0);
-  const auto gets_entries = [&](PeerId voter) {
-    const auto blocked = handicap->blocked.find(StoreOf(voter));
-    return blocked == handicap->blocked.end() || blocked->second <= patience;
-  };
-  const raft::ConfState& conf = node_->conf_state();
-  if (handicap->stall.empty() && IsQuorum(conf, gets_entries)) return false;
-  return IsQuorum(conf,
-                  [&](PeerId voter) { return handicap->successors.contains(StoreOf(voter)); });
+  const uint64_t patience_ms = 2 * handicap->election_timeout_ms
+                               << (leads_again ? resigned_.count : 0);
+  const auto store_of = [this](PeerId voter) { return StoreOf(voter); };
+  return FindUnfitness(*handicap, node_->conf_state(), store_of, patience_ms);
 }
 
 // A transfer comes first, because it loses no entry and no election. It cannot succeed if entries
@@ -52,37 +40,36 @@ void Peer::MaybeResign() {
   const uint64_t timeout = env_->config->election_timeout_ticks;
   const uint64_t ticks = env_->pulses.now() - resigned_.tick;
   if (ticks > kResignationMemory * timeout) resigned_ = {};
-  if (!IsUnfit()) return;
+  std::optional<Unfitness> unfit = unfitness();
+  if (!unfit.has_value()) return;
   if (resigned_.term != node_->term()) {
-    const std::string_view stall = env_->health.handicap->stall;
     LOG_WARN("region {} peer {}: resigning as leader, because {}", region_id_, peer_id_,
-             stall.empty() ? "its entries reach no majority" : stall);
+             unfit->reason);
     env_->metrics->resignations.Increment();
     resigned_.term = node_->term();
     resigned_.tick = env_->pulses.now();
-    if (stall.empty()) resigned_.count = std::min(resigned_.count + 1, kMaxPatienceDoublings);
-    StartTransfer(FittestSuccessor()).IgnoreError();
-  } else if (ticks >=
-             (env_->health.handicap->is_only_slow ? 3 * timeout : env_->config->heartbeat_ticks)) {
-    Wake();
-    lease_.OnNotLeader();
-    node_->Resign(FittestSuccessor());
-    Touch();
+    if (unfit->cause == Unfitness::Cause::kBlocked) {
+      resigned_.count = std::min(resigned_.count + 1, kMaxPatienceDoublings);
+    }
+    StartTransfer(FittestOf(std::move(unfit->successors))).IgnoreError();
+    return;
   }
+  // Behind a congested link it still makes progress, so the transfer gets more time.
+  const bool is_only_slow = unfit->cause == Unfitness::Cause::kCongested;
+  if (ticks < (is_only_slow ? 3 * timeout : env_->config->heartbeat_ticks)) return;
+  Wake();
+  lease_.OnNotLeader();
+  node_->Resign(FittestOf(std::move(unfit->successors)));
+  Touch();
 }
 
-// REQUIRES: IsUnfit().
-PeerId Peer::FittestSuccessor() const {
+PeerId Peer::FittestOf(std::vector<PeerId> successors) const {
   const raft::NodeStatus status = node_->Status();
-  std::vector<PeerId> voters = status.conf_state.voters;
-  std::erase_if(voters, [this](PeerId voter) {
-    return !env_->health.handicap->successors.contains(StoreOf(voter));
-  });
   // A second candidate would split the votes.
-  if (std::ranges::count(voters, status.lead_transferee) > 0) return status.lead_transferee;
+  if (std::ranges::count(successors, status.lead_transferee) > 0) return status.lead_transferee;
   // Among equals the first one wins, and not all groups should choose the same store.
-  std::swap(voters.front(), voters[env_->random.Uniform(voters.size())]);
-  return std::ranges::max(voters, {},
+  std::swap(successors.front(), successors[env_->random.Uniform(successors.size())]);
+  return std::ranges::max(successors, {},
                           [&](PeerId voter) { return status.progress.at(voter).match; });
 }
 
@@ -128,7 +115,7 @@ bool Peer::DeclinesLeadership(const raft::Message& message) {
   const bool is_told = std::holds_alternative<raft::TimeoutNow>(message.body);
   const bool is_asked = std::holds_alternative<raft::TransferLeaderRequest>(message.body);
   if (!(is_told || is_asked) || node_->role() == raft::Role::kLeader) return false;
-  if (!delegate_->MayLead() || IsUnfit()) {
+  if (!delegate_->MayLead() || unfitness().has_value()) {
     // The leader takes no proposals while it waits for its successor, up to an election timeout. A
     // request that names the leader itself ends the transfer, but does not restore its lease in
     // this term.

@@ -68,6 +68,7 @@ bool RaftWorker::RunOnce() {
 
 // Through the log writer, because what they acknowledge may not be durable yet.
 void RaftWorker::SendDelayedResponses() {
+  if (env_.IsLogStalled()) return;
   for (auto& [region_id, envelope] : env_.delayed_responses) {
     env_.round.after_durable.push_back(std::move(envelope));
   }

@@ -71,6 +71,9 @@ class LogEngine {
   // because the contents of the disk are unknown.
   virtual absl::Status Write(const LogBatch& batch) = 0;
 
+  // Writes to the disk and syncs it like Write, but changes nothing.
+  virtual absl::Status Probe() { return absl::OkStatus(); }
+
   // Everything known about every group. DataLoss names the group whose data do not match their
   // checksum, or whose entries have a gap.
   virtual absl::StatusOr<std::map<RegionId, GroupState>> LoadAll() const = 0;

@@ -90,6 +90,10 @@ void LogWriter::Submit(LogWrite write) {
   inbox_.PushCompletion(std::move(write));
 }
 
+void LogWriter::Probe() {
+  if (!is_probing_.exchange(true)) Submit({});
+}
+
 double LogWriter::SlowScoreNow() {
   const double score = slow_score_.At(clock_->Now());
   metrics_->slow_score.Set(score);
@@ -102,6 +106,7 @@ bool LogWriter::RunOnce() {
   if (failed_) taken_.clear();
   if (taken_.empty()) return false;
   metrics_->waiting.Set(static_cast<double>(taken_.size()));
+  const uint64_t syncs_before = syncs();
   size_t first = 0;
   while (first < taken_.size() && !failed_) {
     size_t last = first;
@@ -110,13 +115,33 @@ bool LogWriter::RunOnce() {
       bytes += taken_[last].bytes;
       ++last;
     } while (last < taken_.size() && bytes < kMaxBatchBytes);
-    metrics_->batch_bytes.Observe(static_cast<double>(bytes));
+    if (bytes > 0) metrics_->batch_bytes.Observe(static_cast<double>(bytes));
     WriteOut(first, last, bytes);
     queued_bytes_.fetch_sub(bytes, std::memory_order_relaxed);
     first = last;
   }
   taken_.clear();
+  if (is_probing_ && !failed_) {
+    if (syncs() == syncs_before) RunProbe();
+    is_probing_ = false;
+  }
   return true;
+}
+
+// Its time is no sample of the disk's speed, because the fastest of so few is slower than that of
+// a busy peer.
+void LogWriter::RunProbe() {
+  if (const absl::Status probed = engine_->Probe(); !probed.ok()) return Fail(probed);
+  syncs_.fetch_add(1, std::memory_order_relaxed);
+}
+
+// Nothing is known of what the disk holds: a second attempt that succeeds would prove nothing, so
+// there is none.
+void LogWriter::Fail(const absl::Status& status) {
+  failed_ = true;
+  env::StopForDisk(fail_stop_,
+                   absl::Status(status.code(),
+                                absl::StrCat("the Raft log was not written: ", status.message())));
 }
 
 void LogWriter::OnSynced(env::Instant submitted, env::Instant end, uint64_t bytes) {
@@ -139,16 +164,7 @@ void LogWriter::WriteOut(size_t first, size_t last, uint64_t bytes) {
   if (!batch_.changes.empty() || engine_->IsReclaiming()) {
     const env::Instant start = clock_->Now();
     slow_score_.OnBegin(start);
-    const absl::Status written = engine_->Write(batch_);
-    if (!written.ok()) {
-      // Nothing is known of what the disk holds: a second attempt that succeeds would prove
-      // nothing, so there is none.
-      failed_ = true;
-      env::StopForDisk(fail_stop_,
-                       absl::Status(written.code(), absl::StrCat("the Raft log was not written: ",
-                                                                 written.message())));
-      return;
-    }
+    if (const absl::Status written = engine_->Write(batch_); !written.ok()) return Fail(written);
     const env::Instant end = clock_->Now();
     slow_score_.OnEnd(end);
     OnSynced(taken_[first].submitted, end, bytes);

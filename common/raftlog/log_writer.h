@@ -89,13 +89,21 @@ class LogWriter final : public env::Stage {
   // no callback runs, and the process stops.
   void Submit(LogWrite write);
 
+  // Has the disk synced although nothing is written, so that a hung one shows. Thread-safe.
+  void Probe();
+  // Whether a write or a probe waits for the disk. Thread-safe.
+  bool has_work() const { return queued_bytes() > 0 || is_probing_.load(); }
+
   // Bytes submitted and not durable yet. Thread-safe.
   uint64_t queued_bytes() const { return queued_bytes_.load(std::memory_order_relaxed); }
+
+  // Writes that it has not begun with. Thread-safe.
+  uint64_t queued_writes() const { return inbox_.size(); }
 
   // Bytes that have become durable so far. Thread-safe.
   uint64_t written_bytes() const { return written_bytes_.load(std::memory_order_relaxed); }
 
-  // The number of synced writes so far. Thread-safe.
+  // The number of synced writes and probes so far. Thread-safe.
   uint64_t syncs() const { return syncs_.load(std::memory_order_relaxed); }
   // The time of the fastest one since the last call, less an allowance for its size. Without any it
   // is Duration::max(). Thread-safe.
@@ -111,6 +119,8 @@ class LogWriter final : public env::Stage {
   struct Metrics;
   // Writes taken_[first, last) with one sync and runs their callbacks.
   void WriteOut(size_t first, size_t last, uint64_t bytes);
+  void RunProbe();
+  void Fail(const absl::Status& status);
   void OnSynced(env::Instant submitted, env::Instant end, uint64_t bytes);
 
   LogEngine* const engine_;
@@ -122,6 +132,7 @@ class LogWriter final : public env::Stage {
   std::atomic<uint64_t> queued_bytes_{0};
   std::atomic<uint64_t> written_bytes_{0};
   std::atomic<uint64_t> syncs_{0};
+  std::atomic<bool> is_probing_{false};
   std::atomic<env::Duration> fastest_sync_{env::Duration::max()};
   env::Instant last_sync_end_;
   std::vector<LogWrite> taken_;

@@ -274,6 +274,19 @@ absl::Status SegmentLogEngine::Write(const LogBatch& batch) {
   return GiveUpOld(/*at_any_cost=*/false);
 }
 
+// A sync without a write need not reach the disk. The last frame is followed by zeros already.
+absl::Status SegmentLogEngine::Probe() {
+  MutexLock writing(writing_);
+  Segment newest;
+  {
+    MutexLock lock(mutex_);
+    newest = segments_.rbegin()->second;
+  }
+  const uint64_t end = std::min(RoundUp(offset_ + 1, kPageBytes), newest.bytes);
+  if (end > offset_) RETURN_IF_ERROR(newest.file->WriteAt(offset_, std::string(end - offset_, 0)));
+  return newest.file->Sync();
+}
+
 bool SegmentLogEngine::IsFarTooLarge() const {
   MutexLock lock(mutex_);
   return segments_.size() > 2 * index_.LiveBytes() / options_.segment_bytes + 4;

@@ -61,6 +61,7 @@ class SegmentLogEngine final : public LogEngine {
   ~SegmentLogEngine() override;
 
   absl::Status Write(const LogBatch& batch) override;
+  absl::Status Probe() override;
   absl::StatusOr<std::map<RegionId, GroupState>> LoadAll() const override;
   absl::StatusOr<GroupState> Load(RegionId region_id) const override;
   absl::StatusOr<std::vector<raft::Entry>> Entries(RegionId region_id, Index low, Index high,

@@ -106,7 +106,7 @@ void ReadLane::Run(ReadOrder order, std::unique_ptr<RangeJob> job, Work work) {
 
 ReadLane::Load ReadLane::load() const {
   MutexLock lock(mutex_);
-  return {queue_.new_reads(), load_.unfinished, load_.on_disk};
+  return {queue_.new_reads(), load_.unfinished, load_.on_disk, load_.turns, load_.disk_reads};
 }
 
 ReadQueue::Cores ReadLane::FreeCores() const {
@@ -249,6 +249,7 @@ void ReadLane::SendGathered() {
 }
 
 void ReadLane::EndTurn(Worker& worker) {
+  ++load_.turns;
   --(worker.state == Worker::State::kInLargeTurn ? busy_.in_large_turns : busy_.computing);
   if (std::exchange(worker.has_large_value, false)) --busy_.with_large_values;
   worker.state = Worker::State::kSearching;
@@ -277,6 +278,7 @@ void ReadLane::OnWaitBegun(Worker& worker, bool is_large) {
 void ReadLane::OnWaitEnded(Worker& worker) {
   MutexLock lock(mutex_);
   --load_.on_disk;
+  ++load_.disk_reads;
   if (worker.state != Worker::State::kOnDisk) return;
   worker.state = Worker::State::kComputing;
   ++busy_.computing;

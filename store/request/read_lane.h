@@ -61,6 +61,9 @@ class ReadLane final : public ReadExecutor {
     size_t waiting = 0;
     size_t unfinished = 0;
     size_t on_disk = 0;
+    // These two only grow.
+    uint64_t turns = 0;
+    uint64_t disk_reads = 0;
   };
 
   // Both must outlive the lane.

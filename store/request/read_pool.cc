@@ -42,6 +42,17 @@ void ReadPool::Stop() {
   for (ReadLane* lane : {&keys_, &scans_, &plans_, &pieces_}) lane->Stop();
 }
 
+// Turns of the other lanes may need no disk, or take long without it.
+multiraft::StageState ReadPool::progress() const {
+  const ReadLane::Load keys = keys_.load();
+  multiraft::StageState state{keys.waiting > 0, keys.turns};
+  for (const ReadLane::Load& load : {keys, scans_.load(), plans_.load()}) {
+    state.has_work |= load.on_disk > 0;
+    state.steps += load.disk_reads;
+  }
+  return state;
+}
+
 void ReadPool::Describe(metrics::Samples& samples) const {
   const auto add = [&samples](const char* name, const char* help, size_t value) {
     samples.AddGauge(name, help, static_cast<double>(value));

@@ -5,6 +5,7 @@
 #ifndef FLOTILLA_STORE_REQUEST_READ_POOL_H_
 #define FLOTILLA_STORE_REQUEST_READ_POOL_H_
 
+#include "common/multiraft/host.h"
 #include "store/request/read_lane.h"
 
 namespace flotilla::store {
@@ -33,6 +34,9 @@ class ReadPool {
   void AddStages(env::Scheduler& scheduler);
   // Unfinished and later reads fail with Unavailable. REQUIRES: no stage runs any more.
   void Stop();
+
+  // Of the reads that wait for the disk, so that a hung one shows.
+  multiraft::StageState progress() const;
 
   // Gets, short batches and transactional commands whose keys are not in memory.
   ReadExecutor* keys() { return &keys_; }

@@ -17,6 +17,7 @@ class HealthMonitorTest : public ::testing::Test {
     HealthMonitor monitor{&config};
     HealthMonitor::Readings readings;
     Contacts contacts;
+    bool disk_works = true;
   };
 
   HealthMonitorTest() {
@@ -33,6 +34,7 @@ class HealthMonitorTest : public ::testing::Test {
       }
       for (Side* side : {&one_, &two_}) {
         Contacts contacts = side->contacts;
+        side->readings.log.steps += side->disk_works && side->monitor.WantsSync();
         side->monitor.TakeContacts(contacts);
         for (const net::Envelope& probe : side->monitor.Tick(side->readings, now_)) {
           if (blocks_entries_ && std::holds_alternative<raft::AppendResponse>(probe.message.body))
@@ -42,6 +44,8 @@ class HealthMonitorTest : public ::testing::Test {
       }
     }
   }
+  // As the first side sees the second.
+  Handicap::Partner Other() const { return one_.monitor.handicap()->partners.at(StoreId(2)); }
 
   Side one_{1};
   Side two_{2};
@@ -52,24 +56,46 @@ class HealthMonitorTest : public ::testing::Test {
 };
 
 TEST_F(HealthMonitorTest, ABacklogThatMovesIsNoStall) {
-  for (uint64_t step = 0; step < 10; ++step) {
+  one_.disk_works = false;
+  for (uint64_t step = 100; step < 110; ++step) {
     one_.readings.log = {true, step};
     Ticks(9);
     EXPECT_EQ(one_.monitor.handicap(), nullptr);
   }
   Ticks(2);
   ASSERT_NE(one_.monitor.handicap(), nullptr);
-  EXPECT_TRUE(one_.monitor.handicap()->successors.contains(StoreId(2)));
+  EXPECT_TRUE(one_.monitor.handicap()->is_log_stalled);
+  EXPECT_TRUE(Other().has_synced);
 }
 
-TEST_F(HealthMonitorTest, APartnerThatHasJustStalledTooIsNoSuccessor) {
-  two_.readings.appliers = {{true, 0}};
-  Ticks(20);
-  two_.readings.appliers = {{false, 1}};
-  one_.readings.appliers = {{true, 0}};
+TEST_F(HealthMonitorTest, AnIdlePartnerMustHaveSyncedSinceTheStallBegan) {
+  one_.disk_works = two_.disk_works = false;
+  Ticks(2);
+  one_.readings.log.has_work = true;
   Ticks(30);
+  EXPECT_FALSE(Other().has_synced);
+  two_.disk_works = true;
+  Ticks(6);
+  EXPECT_TRUE(Other().has_synced);
+}
+
+TEST_F(HealthMonitorTest, APartnersStallIsForgottenWithinTwoElectionTimeouts) {
+  two_.readings.appliers = one_.readings.appliers = {{true, 0}};
+  Ticks(60);
+  two_.readings.appliers = {{false, 1}};
+  Ticks(10);
+  EXPECT_GE(Other().stall_ms, 5000u);
+  Ticks(10);
+  EXPECT_EQ(Other().stall_ms, 0u);
+}
+
+TEST_F(HealthMonitorTest, ReadsThatDoNotEndAreAStall) {
+  one_.readings.readers = {true, 0};
+  Ticks(25);
+  EXPECT_EQ(one_.monitor.handicap(), nullptr);
+  Ticks(1);
   ASSERT_NE(one_.monitor.handicap(), nullptr);
-  EXPECT_TRUE(one_.monitor.handicap()->successors.empty());
+  EXPECT_EQ(one_.monitor.handicap()->stall, "it reads nothing from its disk");
 }
 
 TEST_F(HealthMonitorTest, DistanceIsNoDelayButAChangeIs) {
@@ -87,7 +113,9 @@ TEST_F(HealthMonitorTest, ALinkIsNotBlockedWhileAppendsAreAnswered) {
   one_.contacts.answered_appends.clear();
   Ticks(21);
   ASSERT_NE(one_.monitor.handicap(), nullptr);
-  EXPECT_TRUE(one_.monitor.handicap()->blocked.contains(StoreId(2)));
+  EXPECT_GT(Other().blocked_ms, 2000u);
+  ASSERT_EQ(Other().bad_links.size(), 1u);
+  EXPECT_EQ(Other().bad_links[0].to(), 1u);
 }
 
 TEST_F(HealthMonitorTest, ProbesEndWithTheLastCommonGroup) {
@@ -109,9 +137,9 @@ TEST_F(HealthMonitorTest, OnlyAPartnerThatHasNotLostPdSucceedsOneThatHas) {
   pass(4, false);
   pass(2, true);
   ASSERT_NE(one_.monitor.handicap(), nullptr);
-  EXPECT_TRUE(one_.monitor.handicap()->successors.empty());
-  pass(20, true);
-  EXPECT_TRUE(one_.monitor.handicap()->successors.contains(StoreId(2)));
+  EXPECT_FALSE(Other().reaches_pd);
+  pass(2, true);
+  EXPECT_TRUE(Other().reaches_pd);
 }
 
 TEST_F(HealthMonitorTest, ABacklogAtEitherEndIsNoDelayOfTheNetwork) {
@@ -137,8 +165,9 @@ TEST_F(HealthMonitorTest, OneBlockedLinkDoesNotHideThatAllAreCongested) {
   }
   const auto handicap = one_.monitor.handicap();
   ASSERT_NE(handicap, nullptr);
-  EXPECT_TRUE(handicap->blocked.contains(StoreId(3)));
-  EXPECT_EQ(handicap->stall, "its links are congested");
+  EXPECT_GT(handicap->partners.at(StoreId(3)).blocked_ms, 2000u);
+  EXPECT_EQ(Other().congestion_ms, 400u);
+  EXPECT_EQ(one_.monitor.Report().symptoms().blocked_ms() / 2000, 0u) << "one link is good";
 }
 
 TEST_F(HealthMonitorTest, TheDelayOfALinkEndsWhenThePartnerRestarts) {

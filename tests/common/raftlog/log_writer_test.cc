@@ -28,6 +28,10 @@ class CountingEngine final : public LogEngine {
     batches.push_back(batch.changes.size());
     return memory.Write(batch);
   }
+  absl::Status Probe() override {
+    ++probes;
+    return absl::OkStatus();
+  }
   absl::StatusOr<std::map<RegionId, GroupState>> LoadAll() const override {
     return memory.LoadAll();
   }
@@ -47,6 +51,7 @@ class CountingEngine final : public LogEngine {
 
   MemoryLogEngine memory;
   std::vector<size_t> batches;
+  int probes = 0;
   env::Duration write_time{0};
 
  private:
@@ -104,6 +109,19 @@ TEST_F(LogWriterTest, WhatWaitsIsCountedUntilItIsDurable) {
   EXPECT_EQ(writer_.queued_bytes(), bytes);
   EXPECT_TRUE(writer_.RunOnce());
   EXPECT_EQ(writer_.queued_bytes(), 0u);
+}
+
+TEST_F(LogWriterTest, AProbeIsWorkUntilAnySyncHasEnded) {
+  writer_.Probe();
+  EXPECT_TRUE(writer_.has_work());
+  EXPECT_TRUE(writer_.RunOnce());
+  EXPECT_FALSE(writer_.has_work());
+  writer_.Probe();
+  Submit(Append(kOne, 1, 1, 2), "a");
+  EXPECT_TRUE(writer_.RunOnce());
+  EXPECT_FALSE(writer_.has_work());
+  EXPECT_EQ(engine_.probes, 1);
+  EXPECT_EQ(writer_.syncs(), 2u);
 }
 
 TEST_F(LogWriterTest, ASlowDiskShowsInTheScore) {

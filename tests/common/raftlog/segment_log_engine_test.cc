@@ -240,6 +240,22 @@ TEST_F(SegmentLogEngineTest, ATornWriteIsThereAsAWholeOrNotAtAll) {
   EXPECT_LT(arrived, kCrashes / 2);
 }
 
+TEST_F(SegmentLogEngineTest, AProbeSyncsAndChangesNothingEvenIfPowerIsCut) {
+  env::Random random(1);
+  constexpr uint64_t kKept = 10;
+  for (uint64_t last = 1; last <= 200; ++last) {
+    const auto engine = Open().value();
+    ASSERT_EQ(engine->Probe(), absl::OkStatus());
+    ASSERT_TRUE(engine->Write(AppendOne(last, kKept, random.Between(1, 3000))).ok());
+    const uint64_t position = engine->DurablePosition();
+    ASSERT_EQ(engine->Probe(), absl::OkStatus());
+    EXPECT_EQ(engine->DurablePosition(), position);
+    ExpectLog(*engine, last, kKept);
+    disk_.FailNextSync(absl::InternalError("power is cut"));
+    ASSERT_FALSE(engine->Probe().ok());
+  }
+}
+
 TEST_F(SegmentLogEngineTest, AQuietRegionKeepsNoSegments) {
   auto engine = Open().value();
   ASSERT_TRUE(engine->Write({{Quiet()}}).ok());
