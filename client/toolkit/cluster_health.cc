@@ -362,6 +362,22 @@ std::string FindStoreShortage(const ClusterState& state) {
       Counted(wanted - stores, "store"));
 }
 
+void NoteTakenAddresses(ClusterState& state) {
+  std::map<std::string, const StoreState*> owners;
+  for (const StoreState& store : state.stores) {
+    const StoreState*& owner = owners[store.store.address()];
+    if (store.HasReported() && (owner == nullptr || store.silent_ms < owner->silent_ms)) {
+      owner = &store;
+    }
+  }
+  for (StoreState& store : state.stores) {
+    const StoreState* const owner = owners.at(store.store.address());
+    if (owner == nullptr || owner == &store) continue;
+    store.health =
+        absl::UnavailableError(fmt::format("store {} has its address now", owner->store.id()));
+  }
+}
+
 std::vector<Problem> Diagnose(const ClusterState& state) {
   std::vector<Problem> problems;
   FindMemberProblems(state, problems);

@@ -124,6 +124,9 @@ struct ListedServer {
 // The members, and the stores that are neither removed nor lost.
 std::vector<ListedServer> ServersInService(const ClusterState& state);
 
+// A store that has moved may answer at the address of a silent one, which then counts as unhealthy.
+void NoteTakenAddresses(ClusterState& state);
+
 // The ids of those that are not down.
 std::set<uint64_t> RunningStores(const ClusterState& state);
 // Do these stores hold a majority of the voters? During a change of members: of the old and the

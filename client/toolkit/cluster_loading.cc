@@ -27,6 +27,7 @@ void CheckAllServers(client::ServerProbe& probe, ClusterState& state) {
   auto answer = answers.begin();
   for (MemberState& member : state.members) member.health = *answer++;
   for (StoreState& store : state.stores) store.health = *answer++;
+  NoteTakenAddresses(state);
 }
 
 absl::Status LoadAllRegions(client::Admin& admin, ClusterState& state) {
@@ -55,7 +56,11 @@ absl::Status LoadSummary(client::Admin& admin, const RegionScope& scope, Cluster
     one.leaders = one.detail.leaders();
     const bool stops = std::ranges::any_of(
         scope.stopping, [&](const std::string& name) { return one.IsNamed(name); });
-    if (stops || !one.health.ok()) request.add_doubtful_stores(one.store.id());
+    const bool fails = std::ranges::any_of(state.health.findings(), [&](const auto& finding) {
+      return finding.is_failure() &&
+             (finding.store_id() == one.store.id() || finding.other_store_id() == one.store.id());
+    });
+    if (stops || fails || !one.health.ok()) request.add_doubtful_stores(one.store.id());
   }
   std::map<std::string, uint64_t> examples;
   RegionSummary& all = state.summary.emplace();

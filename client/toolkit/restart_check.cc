@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <map>
 
+#include "absl/functional/function_ref.h"
 #include "client/toolkit/table.h"
 #include "common/base/release.h"
 
@@ -28,6 +29,35 @@ std::set<Release> LinesOf(const ClusterState& state) {
     if (!store.store.physically_destroyed()) add(store.store.git_hash());
   }
   return lines;
+}
+
+using Finding = liveness::v1::HealthReport::Finding;
+
+// Null: the report has none that `concerns` accepts.
+const Finding* FindFailure(const liveness::v1::HealthReport& health,
+                           absl::FunctionRef<bool(const Finding&)> concerns) {
+  const auto found = std::ranges::find_if(
+      health.findings(), [&](const Finding& one) { return one.is_failure() && concerns(one); });
+  return found == health.findings().end() ? nullptr : &*found;
+}
+
+// Whether one of the `left` stores reaches a quorum of them. It adds the broken links to `causes`.
+bool HasConnectedQuorum(const metapb::Region& region, const std::set<uint64_t>& left,
+                        const liveness::v1::HealthReport& health, std::set<std::string>& causes) {
+  return std::ranges::any_of(left, [&](uint64_t leader) {
+    std::set<uint64_t> reached;
+    for (const uint64_t store : left) {
+      const Finding* const broken = FindFailure(health, [&](const Finding& one) {
+        return std::set{one.store_id(), one.other_store_id()} == std::set{leader, store};
+      });
+      if (broken == nullptr) {
+        reached.insert(store);
+      } else {
+        causes.insert(broken->text());
+      }
+    }
+    return HasQuorum(region, reached);
+  });
 }
 
 }  // namespace
@@ -59,25 +89,29 @@ Objections StoreStopCheck::Check(const ClusterState& state,
   std::map<std::string, std::vector<uint64_t>> regions_by_cause;
   for (const pdpb::Region& region : state.regions) {
     std::set<uint64_t> left;
-    std::vector<std::string> causes;
+    std::set<std::string> causes;
     size_t voters = 0;
     bool is_touched = false;
     for (const metapb::Peer& peer : region.region().peers()) {
       if (peer.role() == metapb::Learner) continue;
       ++voters;
       const uint64_t store = peer.store_id();
+      const Finding* const failure = FindFailure(state.health, [store](const Finding& one) {
+        return one.store_id() == store && one.other_store_id() == 0;
+      });
       if (stopping.contains(store)) {
         is_touched = is_touched || answering.contains(store);
       } else if (!answering.contains(store)) {
-        causes.push_back(fmt::format("store {} does not answer", store));
+        causes.insert(fmt::format("store {} does not answer", store));
+      } else if (failure != nullptr) {
+        causes.insert(failure->text());
       } else if (lagging_.contains(peer.id())) {
-        causes.push_back(fmt::format("the replica on store {} has not caught up", store));
+        causes.insert(fmt::format("the replica on store {} has not caught up", store));
       } else {
         left.insert(store);
       }
     }
-    if (!is_touched || HasQuorum(region.region(), left)) continue;
-    std::ranges::sort(causes);
+    if (!is_touched || HasConnectedQuorum(region.region(), left, state.health, causes)) continue;
     if (region.leader().id() == 0) causes = {"PD has no report from a leader yet"};
     if (causes.empty()) {
       causes = {fmt::format("{} of {} would be left", left.size(), Counted(voters, "voter"))};
@@ -86,6 +120,10 @@ Objections StoreStopCheck::Check(const ClusterState& state,
         region.region().id());
   }
   Objections objections;
+  // Failures come first.
+  if (state.health.omitted() > 0 && state.health.findings().rbegin()->is_failure()) {
+    objections.push_back("more servers and links fail than PD lists; see `flotilla status`");
+  }
   for (const auto& [cause, ids] : regions_by_cause) {
     uint64_t count = 0;
     for (const uint64_t id : ids) count += state.CountLike(id);
@@ -95,7 +133,8 @@ Objections StoreStopCheck::Check(const ClusterState& state,
   return objections;
 }
 
-Objections CheckMemberStop(const membership::v1::GetMembersResponse& members, uint64_t stopping) {
+Objections CheckMemberStop(const membership::v1::GetMembersResponse& members,
+                           const liveness::v1::HealthReport& health, uint64_t stopping) {
   size_t voters = 0, left = 0;
   std::string causes;
   for (const MemberDetail& one : members.members()) {
@@ -105,7 +144,12 @@ Objections CheckMemberStop(const membership::v1::GetMembersResponse& members, ui
     if (one.role() == membership::v1::LEARNER) continue;
     ++voters;
     if (is_meant) continue;
-    if (answers && one.lag_entries() <= kMaxMemberLag) {
+    const Finding* const failure = FindFailure(health, [&one](const Finding& finding) {
+      return finding.server() == "PD member " + one.member().name();
+    });
+    if (failure != nullptr) {
+      causes += "; " + failure->text();
+    } else if (answers && one.lag_entries() <= kMaxMemberLag) {
       ++left;
     } else {
       causes += fmt::format("; {} {}", one.member().name(),
@@ -133,7 +177,8 @@ Objections CheckUpgrade(const ClusterState& state, const StoreStopCheck& stores,
     if (!own.empty()) objections.push_back(fmt::format("without {}, {}", server, own.front()));
   };
   for (const MemberDetail& one : members.members()) {
-    add("PD member " + one.member().name(), CheckMemberStop(members, one.member().id()));
+    add("PD member " + one.member().name(),
+        CheckMemberStop(members, state.health, one.member().id()));
   }
   for (const StoreState& store : state.stores) {
     add(fmt::format("store {}", store.store.id()), stores.Check(state, {store.store.id()}));

@@ -36,7 +36,8 @@ class StoreStopCheck {
   std::set<uint64_t> lagging_;
 };
 
-Objections CheckMemberStop(const membership::v1::GetMembersResponse& members, uint64_t stopping);
+Objections CheckMemberStop(const membership::v1::GetMembersResponse& members,
+                           const liveness::v1::HealthReport& health, uint64_t stopping);
 
 // Can all servers be restarted with another release, one after the other?
 Objections CheckUpgrade(const ClusterState& state, const StoreStopCheck& stores,

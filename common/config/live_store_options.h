@@ -41,7 +41,7 @@ struct LiveStoreOptions {
   uint64_t max_log_bytes = 0;
   uint64_t max_log_entries = 1'000'000;
   std::chrono::milliseconds region_heartbeat_interval{60'000};
-  std::chrono::milliseconds merge_timeout{10'000};
+  std::chrono::milliseconds merge_timeout{2500};
   uint64_t max_snapshot_bytes = 64ull << 30;
   std::chrono::milliseconds consistency_timeout{300'000};
 

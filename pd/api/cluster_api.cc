@@ -261,6 +261,8 @@ void StoreRegistryApi::Register(const registry::v1::RegisterRequest& request,
   body->set_generation(request.generation());
   body->set_nonce(request.nonce());
   body->set_position(request.position());
+  body->set_takes_address(state->version.load() >= kNewestClusterVersion &&
+                          state->cluster.MayTakeAddress(request.store()));
   auto on_done = [this, state, id = request.store().id(), response,
                   done = std::move(done)](absl::StatusOr<meta::v1::Result> result) mutable {
     absl::Status status = result.status();

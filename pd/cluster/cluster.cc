@@ -1,5 +1,6 @@
 #include "pd/cluster/cluster.h"
 
+#include <algorithm>
 #include <chrono>
 #include <utility>
 
@@ -37,6 +38,15 @@ absl::Status Cluster::CheckAddress(const metapb::Store& meta) const {
       std::chrono::duration_cast<std::chrono::seconds>(kStoreDisconnectedAfter).count(),
       " s without heartbeats, because two processes must never run with copies of one data "
       "directory"));
+}
+
+bool Cluster::MayTakeAddress(const metapb::Store& meta) const {
+  MutexLock lock(mutex_);
+  const auto known = stores_.find(StoreId(meta.id()));
+  if (known == stores_.end() || known->second.meta.address() == meta.address()) return false;
+  return std::ranges::all_of(stores_, [&, now = clock_->Now()](const auto& other) {
+    return other.second.meta.address() != meta.address() || other.second.IsDisconnected(now);
+  });
 }
 
 void Cluster::PutStore(const metapb::Store& meta) {

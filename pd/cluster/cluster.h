@@ -42,6 +42,8 @@ class Cluster {
   // May it register? AlreadyExists: its id sent a recent heartbeat from another address, so either
   // it moved a moment ago, or a second process runs with a copy of its data.
   absl::Status CheckAddress(const metapb::Store& meta) const;
+  // A known store moves, and all that have registered its new address are disconnected.
+  bool MayTakeAddress(const metapb::Store& meta) const;
   // Adds the store or replaces what it registered; its heartbeats are kept.
   void PutStore(const metapb::Store& meta);
   // REQUIRES: the store is known.

@@ -18,6 +18,8 @@ using liveness::v1::Symptoms;
 constexpr uint64_t kOutlierFactor = 4;
 // What stands still for so long has failed.
 constexpr uint64_t kFailureMs = 3000;
+// One server's figures may be so much older than another's.
+constexpr uint64_t kFigureAgeMs = 600;
 constexpr uint64_t kSlowLinkMs = 75;
 constexpr uint64_t kSlowSyncUs = 20'000;
 constexpr uint64_t kVerySlowSyncMs = 500;
@@ -41,17 +43,31 @@ constexpr Measure kMeasures[] = {
      "has not synced its Raft log for {:.0f} s"},
     {"apply_stalled", &Symptoms::apply_stall_ms, &Symptoms::recent_stall_ms, 2500, true,
      "has not applied its entries for {:.0f} s"},
+    {"reads_stalled", &Symptoms::read_stall_ms, &Symptoms::recent_stall_ms, 2500, true,
+     "has not read from its disk for {:.0f} s, although reads wait"},
     {"raft_stalled", &Symptoms::raft_stall_ms, &Symptoms::recent_stall_ms, 2500, true,
      "has a Raft thread that has not run for {:.0f} s"},
     {"cut_off", &Symptoms::silent_ms, &Symptoms::silent_ms, kFailureMs, true,
-     "has not reached most of its peers for {:.0f} s"},
+     "has reached none of its peers for {:.0f} s"},
     {"entries_blocked", &Symptoms::blocked_ms, &Symptoms::blocked_ms, kFailureMs, true,
-     "has exchanged heartbeats but no entries with most of its peers for {:.0f} s"},
+     "has exchanged heartbeats but no entries with its peers for {:.0f} s"},
     {kSlowDisk, &Symptoms::sync_us, &Symptoms::sync_us, kSlowSyncUs, false,
      "takes {:.0f} ms to sync its Raft log, while its peers take {:.1f} ms"},
     {"slow_network", &Symptoms::delay_ms, &Symptoms::delay_ms, kSlowLinkMs, false,
-     "has a slow or lossy network: round trips to most of its peers are {:.1f} s late"},
+     "has a slow or lossy network: round trips to its peers are {:.1f} s late"},
 };
+
+std::optional<uint64_t> MedianOf(const std::map<uint64_t, const Symptoms*>& servers,
+                                 uint64_t (Symptoms::*figure)() const) {
+  std::vector<uint64_t> figures;
+  figures.reserve(servers.size());
+  for (const auto& [id, symptoms] : servers) figures.push_back((symptoms->*figure)());
+  // A server that does not write has no fast disk to show.
+  if (figure == &Symptoms::sync_us) std::erase(figures, 0);
+  if (figures.empty()) return std::nullopt;
+  std::ranges::sort(figures);
+  return figures[figures.size() / 2];
+}
 
 size_t MinorityOf(size_t servers) { return servers == 0 ? 0 : (servers - 1) / 2; }
 
@@ -69,6 +85,23 @@ HealthFinding FindingOf(const StoreInfo& store, const Ailment& ailment) {
   HealthFinding finding = ailment.Of(fmt::format("store {}", store.id()), store.meta.address());
   finding.set_store_id(store.meta.id());
   return finding;
+}
+
+void MarkFailures(const std::vector<HealthFinding>& findings, StoreMap& stores) {
+  for (auto& [id, store] : stores) {
+    store.has_failed = false;
+    store.broken_links.clear();
+  }
+  for (const HealthFinding& finding : findings) {
+    const auto store = stores.find(StoreId(finding.store_id()));
+    if (!finding.is_failure() || store == stores.end()) continue;
+    if (const StoreId other(finding.other_store_id()); other != StoreId()) {
+      store->second.broken_links.push_back(other);
+      stores.at(other).broken_links.push_back(store->first);
+    } else {
+      store->second.has_failed = true;
+    }
+  }
 }
 
 // Both ends must complain, because one of them may only have restarted.
@@ -104,17 +137,17 @@ HealthFinding Ailment::Of(const std::string& server, const std::string& address)
 std::map<uint64_t, Ailment> FindOutliers(const std::map<uint64_t, const Symptoms*>& servers) {
   std::map<uint64_t, Ailment> outliers;
   for (const Measure& measure : kMeasures) {
-    std::vector<uint64_t> figures;
-    figures.reserve(servers.size());
-    for (const auto& [id, symptoms] : servers) figures.push_back((symptoms->*measure.usual)());
-    // A server that does not write has no fast disk to show.
-    if (measure.usual == &Symptoms::sync_us) std::erase(figures, 0);
-    if (figures.empty()) continue;
-    std::ranges::sort(figures);
-    const uint64_t usual = figures[figures.size() / 2];
+    const std::optional<uint64_t> median = MedianOf(servers, measure.usual);
+    if (!median.has_value()) continue;
+    const uint64_t usual = *median;
+    uint64_t least = measure.least;
+    // Idle servers may not have noticed yet that all disks have stopped.
+    if (measure.own == &Symptoms::log_stall_ms) {
+      least = std::max(least, MedianOf(servers, &Symptoms::unsynced_ms).value_or(0) + kFigureAgeMs);
+    }
     for (const auto& [id, symptoms] : servers) {
       const uint64_t own = (symptoms->*measure.own)();
-      if (own < measure.least || own / kOutlierFactor < usual) continue;
+      if (own < least || own / kOutlierFactor < usual) continue;
       if (outliers.size() >= MinorityOf(servers.size())) return outliers;
       const std::string text =
           fmt::format(fmt::runtime(measure.text), static_cast<double>(own) / 1000,
@@ -128,6 +161,12 @@ std::map<uint64_t, Ailment> FindOutliers(const std::map<uint64_t, const Symptoms
 }
 
 std::optional<Ailment> FindVerySlowDisk(const Symptoms& symptoms) {
+  if (const uint64_t stall_ms = symptoms.log_stall_ms(); stall_ms >= kFailureMs) {
+    const Measure& log = kMeasures[0];
+    return Ailment{log.cause,
+                   fmt::format(fmt::runtime(log.text), static_cast<double>(stall_ms) / 1000),
+                   /*is_failure=*/true};
+  }
   const uint64_t sync_ms = std::max(symptoms.sync_us() / 1000, symptoms.log_stall_ms());
   if (sync_ms < kVerySlowSyncMs) return std::nullopt;
   return Ailment{kSlowDisk, fmt::format("takes {} ms to sync its Raft log", sync_ms),
@@ -179,6 +218,7 @@ void HealthJudge::Judge(StoreMap& stores, env::Instant now, std::vector<HealthFi
   MarkOutliers(stores, now, findings);
   FindVerySlowDisks(stores, now, findings);
   FindBadLinks(stores, now, findings);
+  MarkFailures(findings, stores);
   report_.Clear();
   for (const bool failures : {true, false}) {
     for (const HealthFinding& finding : findings) {
@@ -289,8 +329,9 @@ void HealthJudge::FindBadLinks(const StoreMap& stores, env::Instant now,
       for (const liveness::v1::Link& back : theirs.links()) {
         if (back.to() != id.value()) continue;
         const auto ailment = AilmentOfLink(there, back, usual);
-        if (ailment.has_value() && slowness_.Counts(*ailment, now, id.value(), other.value()))
-          findings.push_back(FindingOf(stores.at(id), *ailment));
+        if (!ailment.has_value() || !slowness_.Counts(*ailment, now, id.value(), other.value()))
+          continue;
+        findings.emplace_back(FindingOf(stores.at(id), *ailment)).set_other_store_id(other.value());
       }
     }
   }

@@ -63,7 +63,7 @@ class HealthJudge {
   static constexpr int kMaxFindings = 32;
 
   void OnPing(const liveness::v1::PingRequest& ping);
-  // Sets StoreInfo::is_outlier, and makes the report. `findings` are those about PD's members.
+  // Makes the report, and notes it in `stores`. `findings` are those about PD's members.
   void Judge(StoreMap& stores, env::Instant now, std::vector<HealthFinding> findings);
 
   const liveness::v1::HealthReport& report() const { return report_; }

@@ -9,6 +9,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "absl/container/btree_map.h"
 #include "common/base/ids.h"
@@ -95,6 +96,9 @@ struct StoreInfo {
   uint64_t safe_ts = 0;
   // It must not lead, because it is or was much worse than its peers (health.h).
   bool is_outlier = false;
+  // The health report has a failure of the store itself, or of its links to these stores.
+  bool has_failed = false;
+  std::vector<StoreId> broken_links;
   // When another store last reached it while PD missed its pings.
   std::optional<env::Instant> reached_by_peer;
 

@@ -1,5 +1,6 @@
 #include "pd/meta/meta_commands.h"
 
+#include <algorithm>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -19,19 +20,20 @@ namespace {
 
 // AlreadyExists: another living store has its address. ResourceExhausted: there are too many.
 absl::Status CheckPlaceFor(const metapb::Store& store, const std::vector<metapb::Store>& stores) {
-  bool is_known = false;
+  const bool is_known = std::ranges::count(stores, store.id(), &metapb::Store::id) > 0;
   for (const metapb::Store& other : stores) {
-    if (other.id() == store.id()) {
-      is_known = true;
-    } else if (other.state() != metapb::Tombstone && !other.physically_destroyed() &&
-               other.address() == store.address()) {
+    if (other.id() != store.id() && other.state() != metapb::Tombstone &&
+        !other.physically_destroyed() && other.address() == store.address()) {
+      const std::string remedy =
+          is_known ? "This store can take it once that one has been silent for 20 s"
+                   : absl::StrCat(
+                         "This store's directory is new. If that store's disk is only not mounted, "
+                         "mount it; if that store has moved, start it first. Only if its data are "
+                         "lost for good, free its address: flotilla store declare-lost ",
+                         other.id());
       return absl::AlreadyExistsError(
           absl::StrCat("duplicated store address: store ", store.id(), " address ", store.address(),
-                       ", already registered by store ", other.id(),
-                       ". If that store is permanently lost, such as after "
-                       "its data directory was lost, free its address: "
-                       "flotilla store declare-lost ",
-                       other.id()));
+                       ", already registered by store ", other.id(), ". ", remedy));
     }
   }
   if (is_known || stores.size() < kMaxStores) return absl::OkStatus();
@@ -205,7 +207,7 @@ MetaCommands::ResultOr MetaCommands::Do(const meta::v1::RegisterStore& command) 
   const std::optional<registry::v1::StoreMemory> after =
       AfterStart(memory, command, Cluster().recovered_at_ms() != 0);
   if (after.has_value()) {
-    RETURN_IF_ERROR(Register(command.store(), /*is_ours=*/true));
+    RETURN_IF_ERROR(Register(command.store(), /*is_ours=*/true, command.takes_address()));
     Put(StoreMemoryKey(id), *after);
   }
   meta::v1::Result result;
@@ -224,7 +226,7 @@ MetaCommands::ResultOr MetaCommands::Do(const meta::v1::SaveStorePosition& comma
   return meta::v1::Result();
 }
 
-absl::Status MetaCommands::Register(metapb::Store store, bool is_ours) {
+absl::Status MetaCommands::Register(metapb::Store store, bool is_ours, bool takes_address) {
   const std::optional<metapb::Store> former = MustRead(reader_->Store(store.id()));
   if (former.has_value() && former->physically_destroyed()) {
     return absl::FailedPreconditionError(absl::StrCat(
@@ -239,7 +241,7 @@ absl::Status MetaCommands::Register(metapb::Store store, bool is_ours) {
   RETURN_IF_ERROR(CheckStoreRelease(store, is_ours, VersionOf(Cluster())));
   // If the store's address is unchanged, no other store can have registered it: so thousands of
   // stores that start together are not compared with each other.
-  if (!former.has_value() || former->address() != store.address()) {
+  if (!former.has_value() || (former->address() != store.address() && !takes_address)) {
     RETURN_IF_ERROR(CheckPlaceFor(store, MustRead(reader_->Stores())));
   }
   // Registering again does not bring a store back that is being removed.

@@ -114,7 +114,7 @@ class MetaCommands {
 
   // Writes what the store registers, unless its address is another one's, it was removed or its
   // release is too old. `is_ours`: see CheckStoreRelease.
-  absl::Status Register(metapb::Store store, bool is_ours);
+  absl::Status Register(metapb::Store store, bool is_ours, bool takes_address = false);
 
   void Put(std::string_view key, const google::protobuf::MessageLite& message);
   meta::v1::ClusterMeta Cluster() const;

@@ -43,7 +43,8 @@ PeerChanges Compare(const RegionInfo& region, const WantedPeers& wanted) {
   return changes;
 }
 
-absl::Status CheckCanChange(const RegionInfo& region, const WantedPeers& wanted) {
+absl::Status CheckCanChange(const ScheduleView& view, const RegionInfo& region,
+                            const WantedPeers& wanted) {
   const std::string name = absl::StrCat("region ", region.meta.id());
   if (!region.HasLeader()) {
     return absl::FailedPreconditionError(absl::StrCat("PD knows no leader of ", name));
@@ -56,6 +57,7 @@ absl::Status CheckCanChange(const RegionInfo& region, const WantedPeers& wanted)
   for (const auto& [store, role] : wanted) {
     if (role != metapb::Voter) continue;
     ++voters;
+    if (FailsRegion(view, region, store)) continue;
     const metapb::Peer* peer = region.PeerOn(store);
     // New ones and learners have caught up before they count.
     const bool lags =
@@ -117,7 +119,7 @@ StoreId BestLeaderAmong(const ScheduleView& view, const Members& members) {
 }
 
 // A merge needs every replica, not a majority.
-absl::Status CheckWell(const RegionInfo& region) {
+absl::Status CheckWell(const ScheduleView& view, const RegionInfo& region) {
   const std::string name = absl::StrCat("region ", region.meta.id());
   if (!region.HasLeader()) {
     return absl::FailedPreconditionError(absl::StrCat("PD knows no leader of ", name));
@@ -128,6 +130,11 @@ absl::Status CheckWell(const RegionInfo& region) {
   if (!region.down_peers.empty() || !region.pending_peers.empty()) {
     return absl::FailedPreconditionError(
         absl::StrCat(name, " has replicas that are down or catching up"));
+  }
+  for (const metapb::Peer& peer : region.meta.peers()) {
+    if (!FailsRegion(view, region, StoreId(peer.store_id()))) continue;
+    return absl::FailedPreconditionError(absl::StrCat(
+        name, " has a replica on store ", peer.store_id(), ", which fails; see `flotilla status`"));
   }
   return absl::OkStatus();
 }
@@ -161,7 +168,7 @@ StoreId PickNextLeader(const ScheduleView& view, const RegionInfo& region,
 
 absl::StatusOr<std::vector<OpStep>> PlanPeers(const ScheduleView& view, const RegionInfo& region,
                                               const WantedPeers& wanted) {
-  RETURN_IF_ERROR(CheckCanChange(region, wanted));
+  RETURN_IF_ERROR(CheckCanChange(view, region, wanted));
   PeerChanges changes = Compare(region, wanted);
   std::vector<OpStep> steps;
   for (const StoreId store : changes.add) steps.push_back(AddLearner{store, PeerId()});
@@ -217,8 +224,8 @@ std::vector<RegionPtr> Neighbours(const ScheduleView& view, const RegionInfo& re
 
 absl::StatusOr<Operator> PlanMerge(const ScheduleView& view, const RegionInfo& region,
                                    const RegionInfo& target, std::string reason) {
-  RETURN_IF_ERROR(CheckWell(region));
-  RETURN_IF_ERROR(CheckWell(target));
+  RETURN_IF_ERROR(CheckWell(view, region));
+  RETURN_IF_ERROR(CheckWell(view, target));
   const bool before = !region.start().empty() && target.end() == region.start();
   const bool behind = !region.end().empty() && target.start() == region.end();
   if (!before && !behind) {

@@ -237,7 +237,7 @@ absl::Status WriteGeneration(const StartingData& data, const Generation& generat
                                   Seal(kGenerationMagic, out));
 }
 
-// Was the store refused because PD receives its heartbeats from another address?
+// Was the store refused because it has moved, and its old or its new address was in use lately?
 bool IsElsewhere(pdclient::PdClient& pd, const metapb::Store& self, const absl::Status& refusal) {
   if (!absl::IsAlreadyExists(refusal)) return false;
   const auto known = AskUntilAnswered<absl::StatusOr<metapb::Store>>(

@@ -238,6 +238,9 @@ absl::Status ErasureCheck::Refuse(std::vector<kvrpcpb::LockInfo> locks) {
 
 void ErasureCheck::FindLocks(const txnpb::FindLocksRequest& request,
                              txnpb::FindLocksResponse* response, rpc::Done done) {
+  if (absl::Status status = CheckAddressee(request.to_store_id(), store_.store_id); !status.ok()) {
+    return std::move(done)(std::move(status));
+  }
   const auto search = std::make_shared<Search>();
   search->erased = {request.range().start_key(), request.range().end_key()};
   search->reach = ReachOfTransactions(*store_.codec, search->erased.start);

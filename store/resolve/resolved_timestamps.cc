@@ -267,7 +267,6 @@ void ResolvedTimestamps::AskFollowers() {
   }
   for (auto& [store_id, request] : requests) {
     request.set_cluster_id(parts_.cluster_id.value());
-    request.set_to_store_id(store_id.value());
     std::vector<RegionId> asked;
     for (const auto& leader : request.leaders()) asked.emplace_back(leader.region_id());
     parts_.caller->CallStore<CheckLeadersResponse>(

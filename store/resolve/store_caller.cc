@@ -1,6 +1,14 @@
 #include "store/resolve/store_caller.h"
 
+#include "absl/strings/str_cat.h"
+
 namespace flotilla::store {
+
+absl::Status CheckAddressee(uint64_t meant, StoreId self) {
+  if (meant == 0 || meant == self.value()) return absl::OkStatus();
+  return absl::UnavailableError(
+      absl::StrCat("the request is for store ", meant, ", but this is store ", self.value()));
+}
 
 void StoreCaller::Locate(std::string_view engine_key, pdclient::Callback<Route> done) {
   if (is_stopped_) return std::move(done)(absl::CancelledError("the store is stopping"));

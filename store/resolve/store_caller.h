@@ -21,6 +21,10 @@
 
 namespace flotilla::store {
 
+// For requests without a region's context, which name the store that they are meant for. 0 names
+// none. Unavailable: this store has taken the address of that one.
+absl::Status CheckAddressee(uint64_t meant, StoreId self);
+
 class StoreCaller {
  public:
   struct Route {
@@ -42,13 +46,16 @@ class StoreCaller {
   template <typename Response, typename Request>
   void CallStore(StoreId store_id, std::string_view method, Request request, env::Duration timeout,
                  pdclient::Callback<Response> done) {
+    if constexpr (requires { request.to_store_id(); }) request.set_to_store_id(store_id.value());
     Call(store_id, method, std::make_unique<Request>(std::move(request)),
          std::make_unique<Response>(), timeout,
-         [done = std::move(done)](absl::Status status, MessagePtr message) mutable {
+         [caller = this, store_id, done = std::move(done)](absl::Status status,
+                                                           MessagePtr message) mutable {
            if (!status.ok()) return std::move(done)(std::move(status));
            auto& response = static_cast<Response&>(*message);
            if constexpr (requires { response.region_error(); }) {
              if (response.has_region_error()) {
+               if (response.region_error().has_store_not_match()) caller->OnFailure(store_id);
                return std::move(done)(errors::FromRegionError(response.region_error()));
              }
            }

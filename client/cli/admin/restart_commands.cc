@@ -112,8 +112,10 @@ class MemberCanStopCommand final : public WaitingCheck {
       one.set_answers(false);
       one.set_is_leader(false);
     }
+    liveness::v1::HealthReport health;
+    RETURN_IF_ERROR(admin.steering().Stores(&health).status());
     return CanStop("PD member " + meant.member().name(),
-                   toolkit::CheckMemberStop(members, meant.member().id()));
+                   toolkit::CheckMemberStop(members, health, meant.member().id()));
   }
 
   std::string name_;

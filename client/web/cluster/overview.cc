@@ -106,6 +106,7 @@ void Overview::ApplyHealth() {
   for (toolkit::StoreState& store : report_.state.stores)
     apply(store.store.address(), store.health);
   failures_ = std::move(failures);
+  toolkit::NoteTakenAddresses(report_.state);
 }
 
 void Overview::OnLoad(uint64_t store, absl::StatusOr<inspection::v1::GetLoadResponse> load) {

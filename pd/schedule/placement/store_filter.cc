@@ -22,6 +22,7 @@ std::string_view WhyNothing(const ScheduleView& view, const StoreInfo& store) {
   if (store.IsUnreachable(view.now())) return "unreachable";
   if (store.settings.cordoned) return "cordoned";
   if (store.stats.is_stopping()) return "stopping";
+  if (store.has_failed) return "failing";
   return "";
 }
 
@@ -113,6 +114,7 @@ bool MayLead(const ScheduleView& view, const RegionInfo& region, const metapb::P
   const StoreInfo* const store = view.Store(StoreId(peer.store_id()));
   return store != nullptr && peer.role() == metapb::Voter && !region.IsPending(id) &&
          !region.IsDown(id) && !IsQuarantined(peer) && WhyNoLeader(view, *store).empty() &&
+         !FailsRegion(view, region, store->id()) &&
          (rules == LeaderRules::kIgnore || RulesLetLead(view, region, *store));
 }
 
@@ -153,7 +155,14 @@ int TroubleOf(const ScheduleView& view, const RegionInfo& region, const metapb::
   const StoreInfo* const store = view.Store(StoreId(peer.store_id()));
   const PeerId id(peer.id());
   if (store == nullptr || !store->IsAlive(view.now()) || region.IsDown(id)) return 2;
-  return region.IsPending(id) || IsQuarantined(peer) ? 1 : 0;
+  return region.IsPending(id) || IsQuarantined(peer) || FailsRegion(view, region, store->id()) ? 1
+                                                                                               : 0;
+}
+
+bool FailsRegion(const ScheduleView& view, const RegionInfo& region, StoreId id) {
+  const StoreInfo* const store = view.Store(id);
+  return store != nullptr && (store->has_failed || store->IsUnreachable(view.now()) ||
+                              std::ranges::count(store->broken_links, region.leader_store()) > 0);
 }
 
 std::string Refusals::ToString() const {

@@ -80,8 +80,12 @@ bool IsGone(const ScheduleView& view, const RegionInfo& region, const metapb::Pe
 // Is it gone only because its store is being removed, and still serves until then?
 bool IsDrained(const ScheduleView& view, const RegionInfo& region, const metapb::Peer& peer);
 
-// 2: its store is silent, or its leader receives nothing from it; 1: it lags behind; 0: healthy.
+// 2: its store is silent, or its leader receives nothing from it; 1: it lags behind, or its store
+// fails; 0: healthy.
 int TroubleOf(const ScheduleView& view, const RegionInfo& region, const metapb::Peer& peer);
+// By the health report, a replica on that store is of no use to the region. An idle region would
+// not show that by itself.
+bool FailsRegion(const ScheduleView& view, const RegionInfo& region, StoreId id);
 
 // Reasons why stores were skipped, joined to a sentence.
 class Refusals {

@@ -114,7 +114,7 @@ TEST(StatusCommandTest, ReplicasThatShareAHostOrZoneAreNoted) {
   }
   const std::string out = cli.Run({"status"}).out;
   EXPECT_THAT(out, HasSubstr("note: all replicas of 1 region share one zone (a)"));
-  EXPECT_THAT(out, Not(HasSubstr("one host")));
+  EXPECT_THAT(out, HasSubstr("note: most replicas of 1 region share one host (x)"));
 }
 
 // As with the certificate of a store.

@@ -1,3 +1,4 @@
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <string>
@@ -34,6 +35,24 @@ class StoreRegistryApiTest : public LeaderFixture {
   }
   registry::v1::StoreMemory Memory() { return *store_.reader().StoreMemory(4); }
 };
+
+TEST_F(StoreRegistryApiTest, OnlyAKnownStoreTakesTheAddressOfASilentOne) {
+  AddStore(5);
+  const std::string taken = MakeStore(5).address();
+  clock_.Advance(kStoreDisconnectedAfter);
+  EXPECT_THAT(Start(0, 7, 0, taken).header().error().message(),
+              ::testing::HasSubstr("if that store has moved, start it first"));
+  ASSERT_EQ(Start(0, 7, 0).generation(), 1u);
+  clock_.Advance(kStoreDisconnectedAfter);
+  pdpb::StoreStats stats;
+  stats.set_store_id(5);
+  ASSERT_TRUE(leadership_.Current()->cluster.OnStoreHeartbeat(stats).ok());
+  const std::string refusal = Start(1, 8, 0, taken).header().error().message();
+  EXPECT_THAT(refusal, ::testing::HasSubstr("has been silent"));
+  EXPECT_THAT(refusal, ::testing::Not(::testing::HasSubstr("declare-lost")));
+  clock_.Advance(kStoreDisconnectedAfter);
+  EXPECT_EQ(Start(1, 8, 0, taken).generation(), 2u);
+}
 
 TEST_F(StoreRegistryApiTest, StartsFollowEachOther) {
   EXPECT_EQ(Start(0, 11, 0).generation(), 1u);

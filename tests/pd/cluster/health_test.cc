@@ -89,6 +89,28 @@ TEST_F(HealthTest, VerySlowDisksAreNamedEvenIfAllAreAndKeepTheirLeaders) {
   EXPECT_THAT(Outliers(), IsEmpty());
 }
 
+TEST_F(HealthTest, AStalledDiskIsNoOutlierUntilTheOthersHaveSynced) {
+  AddStores(3);
+  Of(1).set_log_stall_ms(1200);
+  for (const uint64_t id : {1, 2, 3}) Of(id).set_unsynced_ms(900);
+  Pass(1);
+  EXPECT_THAT(Findings(), IsEmpty());
+  for (const uint64_t id : {2, 3}) Of(id).set_unsynced_ms(400);
+  Pass(1);
+  EXPECT_THAT(Findings(), ElementsAre("store 1 log_stalled"));
+}
+
+TEST_F(HealthTest, HungDisksAreFailuresEvenIfMostAre) {
+  AddStores(3);
+  for (const uint64_t id : {1, 2}) {
+    Of(id).set_log_stall_ms(3000);
+    Of(id).set_recent_stall_ms(3000);
+  }
+  Pass(1);
+  EXPECT_THAT(Findings(), ElementsAre("store 1 log_stalled", "store 2 log_stalled"));
+  for (const StoreInfo& store : cluster_.Stores()) EXPECT_EQ(store.has_failed, store.meta.id() < 3);
+}
+
 TEST_F(HealthTest, AVerySlowDiskThatIsAnOutlierIsNamedOnce) {
   AddStores(3);
   Of(1).set_sync_us(900'000);
