@@ -2,11 +2,8 @@
 
 #include <spdlog/fmt/fmt.h>
 #include <spdlog/fmt/ranges.h>
-#include <unistd.h>
 
 #include <algorithm>
-#include <cerrno>
-#include <climits>
 #include <optional>
 #include <string>
 #include <utility>
@@ -15,6 +12,7 @@
 #include "client/sdk/grpc_store_rpc.h"
 #include "client/sdk/key_sets.h"
 #include "client/sdk/partitioning.h"
+#include "client/sdk/process_label.h"
 #include "client/sdk/txn/engine.h"
 #include "common/base/bytes.h"
 #include "common/base/check.h"
@@ -42,19 +40,6 @@ constexpr env::Duration kReconnectMax = std::chrono::seconds(30);
 constexpr char kHowToGiveTls[] =
     "configure one with --tls-ca, --tls-cert and --tls-key, or with ClientOptions::tls in an "
     "application";
-
-// "myapp-pid4711@host", as one word that needs no quoting in a shell.
-std::string ProcessLabel() {
-  char host[HOST_NAME_MAX + 1] = {};
-  const bool has_host = gethostname(host, HOST_NAME_MAX) == 0;
-  std::string label = fmt::format("{:.64}-pid{}@{}", program_invocation_short_name, getpid(),
-                                  has_host ? host : "unknown");
-  const auto is_special = [](char c) {
-    return !absl::ascii_isalnum(static_cast<unsigned char>(c)) && c != '.' && c != '-' && c != '@';
-  };
-  std::replace_if(label.begin(), label.end(), is_special, '_');
-  return label;
-}
 
 pdclient::GrpcPdClientOptions PdOptions(const ClientOptions& options, metrics::Registry* metrics) {
   pdclient::GrpcPdClientOptions pd;

@@ -2,7 +2,8 @@
 #include "flotilla/client/internal/connection_boundary.h"
 
 #include "client/sdk/boundary_client.h"
-#include "client/sdk/lease.h"
+#include "client/sdk/lease_contender.h"
+#include "client/sdk/process_label.h"
 #include "client/sdk/txn/engine.h"
 #include "common/pdclient/waiter.h"
 
@@ -55,15 +56,25 @@ void flotilla_client_v1_lock(RawCore* raw, const Bytes* key, int64_t lease_s, in
   };
   if (raw == nullptr) return reply(absl::UnimplementedError("this RawClient has no locks"));
   if (absl::Status status = CallGuard::CheckCall(raw->guard); !status.ok()) return reply(status);
-  Lease::Acquire(
-      static_cast<Core*>(raw),
-      {internal::Copy(*key), std::chrono::seconds(lease_s), std::chrono::milliseconds(wait_ms)},
-      reply);
+  AcquireLease(static_cast<Core*>(raw),
+               {internal::Copy(*key), std::chrono::seconds(lease_s),
+                std::chrono::milliseconds(wait_ms), ProcessLabel()},
+               reply);
 }
 
 int64_t flotilla_client_v1_lease_left(const LeaseHandle* lease) {
   const env::LibraryCode library;
   return CallGuard::CheckCall(lease->guard.get()).ok() ? env::Millis(lease->lease->Left()) : 0;
+}
+
+void flotilla_client_v1_lease_watch(LeaseHandle* lease, LeaseEnded ended, void* context) {
+  const env::LibraryCode library;
+  const auto report = [ended, context](bool is_lost) {
+    const env::ApplicationCode application;
+    ended(context, is_lost ? 1 : 0);
+  };
+  if (!CallGuard::CheckCall(lease->guard.get()).ok()) return report(true);
+  lease->lease->OnEnd(report);
 }
 
 void flotilla_client_v1_unlock(LeaseHandle* lease, Done done, void* context) {

@@ -1,9 +1,5 @@
-// A lock in one raw key, whose TTL is the lease (flotilla/client/lease_lock.h).
-//
-// A contender claims the absent key, gets a timestamp from PD, and confirms that the key still has
-// its claim. The timestamp is the fencing token. A later holder can claim only after that
-// confirmation, so its token is greater, whatever the clocks do. No claim is sent twice, so a
-// delayed request cannot bring back one that has expired.
+// A lock in one raw key, whose TTL is the lease (flotilla/client/lease_lock.h). This is the side of
+// its holder; lease_contender.h gets it.
 //
 // Thread-safe.
 #ifndef FLOTILLA_CLIENT_SDK_LEASE_H_
@@ -25,22 +21,30 @@ class Lease : public std::enable_shared_from_this<Lease> {
     std::chrono::seconds length;
     // For so long it tries again while the lock is held or the cluster does not answer.
     std::chrono::milliseconds wait;
+    // Refusals of other contenders name it.
+    std::string holder = "";
   };
+  using EndCallback = absl::AnyInvocable<void(bool is_lost) &&>;
 
-  // Aborted: the lock is held. `core` is that of raw keys.
-  static void Acquire(Core* core, Terms terms, RawClient::Callback<std::shared_ptr<Lease>> done);
-  // Use Acquire. `sent_at` is when the write of `value` began.
+  // `core` is that of raw keys. `sent_at` is when the write of `value` began.
   Lease(Core* core, Terms terms, std::string value, uint64_t token, env::Instant sent_at);
 
+  // Renews the lease until it ends.
+  void Keep();
   uint64_t token() const { return token_; }
   // Once it is zero, it stays so.
   env::Duration Left();
+  // `callback` is called once, unless the lease is destroyed first: with true if it is lost, and
+  // with false if it is released or gets another callback.
+  void OnEnd(EndCallback callback);
   // FailedPrecondition: the lease had ended before.
   void Release(RawClient::StatusCallback done);
 
  private:
-  void RenewAfter(env::Duration wait);
   void Renew();
+  void OnRenewed(env::Instant sent_at, const absl::StatusOr<CasResult>& result);
+  void RunAfter(env::Duration wait, void (Lease::*step)());
+  void MaybeReportLoss();
 
   Core* const core_;
   const Terms terms_;
@@ -48,6 +52,8 @@ class Lease : public std::enable_shared_from_this<Lease> {
   const uint64_t token_;
   Mutex mutex_;
   env::Instant valid_until_ ABSL_GUARDED_BY(mutex_);
+  env::Instant renewed_at_ ABSL_GUARDED_BY(mutex_);
+  EndCallback on_end_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace flotilla::client

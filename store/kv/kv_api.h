@@ -26,9 +26,12 @@
 
 namespace flotilla::store {
 
+class LockApi;
+
 class KvApi {
  public:
-  KvApi(const KvDependencies& store, const KvLimits& limits);
+  // `locks` may be null.
+  KvApi(const KvDependencies& store, const KvLimits& limits, LockApi* locks = nullptr);
 
   void AddMethods(Methods& methods);
 
@@ -90,6 +93,7 @@ class KvApi {
   const KvDependencies store_;
   const KvLimits limits_;
   const RequestRunner runner_;
+  LockApi* const locks_;
   std::atomic<uint64_t> feedback_seq_;
 };
 

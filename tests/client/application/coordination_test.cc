@@ -1,4 +1,6 @@
 // Locks, skipping locked keys, and transactions and feeds in coroutines.
+#include <future>
+
 #include "flotilla/client/async_txn.h"
 #include "flotilla/client/change_stream.h"
 #include "flotilla/client/lease_lock.h"
@@ -16,7 +18,7 @@ TEST_F(CoordinationTest, ALockHasOneHolderAndItsTokensGrow) {
       LeaseLock::Acquire(raw_, "lock", {.lease = std::chrono::minutes(5)});
   ASSERT_TRUE(first.ok() && first->IsHeld());
   const uint64_t token = first->token();
-  EXPECT_THAT(LeaseLock::Acquire(raw_, "lock").status(), Fails(Code::kAborted, "held"));
+  EXPECT_THAT(LeaseLock::Acquire(raw_, "lock").status(), Fails(Code::kAborted, "-pid"));
   EXPECT_THAT(LeaseLock::Acquire(raw_, "lock", {.lease = {}}).status(),
               Fails(Code::kInvalidArgument, "lease"));
   first = absl::CancelledError("");
@@ -99,8 +101,9 @@ TEST_F(CoordinationTest, ADestroyedTransactionStopsWaitingAndFreesItsLocks) {
 }
 
 TEST_F(CoordinationTest, ALeaseEndsWithItsKeyspace) {
-  const LeaseLock lock =
-      Must(LeaseLock::Acquire(raw_, "lock", {.lease = std::chrono::seconds(30)}));
+  std::promise<void> lost;
+  LeaseLock lock = Must(LeaseLock::Acquire(raw_, "lock", {.lease = std::chrono::seconds(30)}));
+  lock.OnLost([&lost] { lost.set_value(); });
   ASSERT_TRUE(admin_.DeleteKeyspace(options_.keyspace).ok());
   std::chrono::milliseconds last = lock.TimeLeft();
   ASSERT_TRUE(Await(std::chrono::minutes(1), [&] {
@@ -109,6 +112,7 @@ TEST_F(CoordinationTest, ALeaseEndsWithItsKeyspace) {
     return left.count() == 0;
   }));
   EXPECT_GT(last, std::chrono::seconds(2)) << "it has not simply run out";
+  EXPECT_EQ(lost.get_future().wait_for(std::chrono::minutes(1)), std::future_status::ready);
 }
 
 Task<absl::StatusOr<std::string>> NextKey(ChangeStream& stream, std::stop_token stop = {}) {

@@ -27,15 +27,16 @@ namespace flotilla::client {
 struct LockOptions {
   // From 1 s to a day. The default outlasts the failure of a server.
   std::chrono::seconds lease{10};
-  // For so long it tries again while the lock is held. Zero: it tries once. Waiters are not served
-  // in order.
+  // For so long it waits for the lock or for the cluster, and less than a second more. Zero: it
+  // tries once, within the client's timeout. A release wakes all waiters, in no order.
   std::chrono::milliseconds wait{0};
 };
 
 // A movable handle, which must be destroyed before its client. The const calls are thread-safe.
 class LeaseLock {
  public:
-  // `key` is a raw key that nothing else writes. Aborted: another client holds the lock.
+  // `key` is a raw key that nothing else writes. Aborted: the lock is held, by the process that the
+  // message names. After a failure the client deletes its claim, as soon as the cluster answers.
   static absl::StatusOr<LeaseLock> Acquire(RawClient& client, const std::string& key,
                                            const LockOptions& options = {}) {
     return internal::WaitFor<absl::StatusOr<LeaseLock>>(
@@ -52,6 +53,19 @@ class LeaseLock {
         lease_ == nullptr ? 0 : boundary::flotilla_client_v1_lease_left(lease_.get()));
   }
   bool IsHeld() const { return TimeLeft().count() > 0; }
+
+  // Calls `callback` once if the lease ends before its release, at once if it has ended. Like other
+  // callbacks it must not block. It replaces an earlier one.
+  void OnLost(absl::AnyInvocable<void() &&> callback) {
+    using Callback = absl::AnyInvocable<void() &&>;
+    const boundary::LeaseEnded ended = [](void* context, int32_t is_lost) {
+      const std::unique_ptr<Callback> kept(static_cast<Callback*>(context));
+      if (is_lost != 0 && *kept != nullptr) std::move (*kept)();
+    };
+    if (lease_ == nullptr) return;
+    boundary::flotilla_client_v1_lease_watch(lease_.get(), ended,
+                                             new Callback(std::move(callback)));
+  }
 
   // The destructor does this too. It blocks, except in a callback of the client.
   // FailedPrecondition: the lease had ended. After another failure the lock is free when it ends.

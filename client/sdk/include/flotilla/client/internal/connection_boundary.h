@@ -49,6 +49,8 @@ struct AdminRequest {
 struct LeaseHandle;
 // After a failure `lease` is null. Otherwise the receiver passes it to flotilla_client_v1_unlock.
 using LockDone = void (*)(void* context, const Answer* answer, LeaseHandle* lease, uint64_t token);
+// It is called once. `is_lost` is 0 if the lease was released, or has got another watcher.
+using LeaseEnded = void (*)(void* context, int32_t is_lost);
 
 extern "C" {
 
@@ -67,6 +69,7 @@ void flotilla_client_v1_lock(RawCore* raw, const Bytes* key, int64_t lease_s, in
                              LockDone done, void* context);
 // In milliseconds. 0: the lease has ended.
 int64_t flotilla_client_v1_lease_left(const LeaseHandle* lease);
+void flotilla_client_v1_lease_watch(LeaseHandle* lease, LeaseEnded ended, void* context);
 // It waits for the release unless the caller is a thread of the client, and frees `lease`.
 void flotilla_client_v1_unlock(LeaseHandle* lease, Done done, void* context);
 
