@@ -18,7 +18,8 @@ namespace flotilla::store {
 namespace {
 
 multiraft::Host MakeHost(multiraft::HostConfig config, StoreId store_id,
-                         const StoreDependencies& deps, RegionManager* manager) {
+                         const StoreDependencies& deps, RegionManager* manager,
+                         const ReadPool* reads) {
   config.store_id = store_id;
   config.logs_slow_writes = false;
   config.max_entry_bytes += kRecordedWriteBytes;
@@ -33,6 +34,7 @@ multiraft::Host MakeHost(multiraft::HostConfig config, StoreId store_id,
   dependencies.metrics = deps.metrics;
   dependencies.fail_stop = deps.fail_stop;
   dependencies.disk = deps.disk;
+  dependencies.readers = [reads] { return reads->progress(); };
   return multiraft::Host(config, dependencies);
 }
 
@@ -74,7 +76,8 @@ StoreCore::Splits::Splits(const StoreDependencies& deps, multiraft::Replicator* 
            deps.metrics, deps.cpu_times) {}
 
 StoreCore::Apis::Apis(const KvDependencies& deps, const StoreCoreOptions& options, StoreCore& store)
-    : kv(deps, options.kv),
+    : locks(deps, options.kv),
+      kv(deps, options.kv, &locks),
       groups(deps, options.kv, &store.splits_.groups),
       pieces(deps, store.reads_.pieces()),
       queries(deps, options.query, &pieces, store.deps_.metrics),
@@ -92,6 +95,9 @@ StoreCore::Apis::Apis(const KvDependencies& deps, const StoreCoreOptions& option
                             options.max_import_bytes}})),
       lock_waits(std::make_unique<LockWaitApi>(&store.txns_.scheduler())),
       survivors(store.PartsOfSurvivors()),
+      tombstones({deps.store_id, &store.manager_, deps.engine, store.deps_.pd,
+                  &store.txns_.caller(), deps.clock, &store.cluster_version_, store.deps_.metrics},
+                 options.tombstone_interval),
       users({deps.codec, deps.engine, &store.index_, &store.txns_.guard(), &store.txns_.api(),
              &store.txns_.resolver()}) {}
 
@@ -121,7 +127,7 @@ StoreCore::StoreCore(const StoreCoreOptions& options, const StoreIdentity& ident
                 .hashes = &consistency_.hashes(),
                 .codec = deps_.codec},
                options.peer),
-      host_(MakeHost(options.host, identity.store_id, deps_, &manager_)),
+      host_(MakeHost(options.host, identity.store_id, deps_, &manager_, &reads_)),
       reader_(identity.store_id, &index_, &host_, deps_.clock, deps_.agreed_time),
       in_flight_(options.in_flight, deps_.metrics),
       reads_(options.reads, deps_.clock, &in_flight_, deps_.metrics, deps_.are_clients_well,
@@ -168,6 +174,7 @@ void StoreCore::AddMethods() {
   apis_.kv.AddMethods(methods);
   txns_.AddMethods(methods);
   apis_.groups.AddMethods(methods);
+  apis_.locks.AddMethods(methods);
   apis_.queries.AddMethods(methods);
   apis_.backups.AddMethods(methods);
   reports_.history.AddMethods(methods);
@@ -205,6 +212,7 @@ void StoreCore::AddStages() {
   expiry_.SetWaker(deps_.scheduler->Add(&expiry_));
   txns_.AddStages(*deps_.scheduler);
   apis_.imports->SetWaker(deps_.scheduler->Add(apis_.imports.get()));
+  apis_.locks.SetWaker(deps_.scheduler->Add(&apis_.locks));
   consistency_.AddStages(*deps_.scheduler);
   reports_.heartbeat.SetWaker(deps_.scheduler->Add(&reports_.heartbeat));
   reports_.position.AddTo(*deps_.scheduler);
@@ -213,6 +221,7 @@ void StoreCore::AddStages() {
   reports_.usage.AddTo(*deps_.scheduler);
   reports_.history.AddTo(*deps_.scheduler);
   reports_.findings.AddTo(*deps_.scheduler);
+  apis_.tombstones.AddTo(*deps_.scheduler);
   tenants_.Connect(deps_.scheduler->Add(&tenants_), &host_.gates());
 }
 
@@ -220,6 +229,7 @@ StoreCore::~StoreCore() { StopGroups(); }
 
 void StoreCore::CutWaitsShort() {
   txns_.feeds().CutWaitsShort();
+  apis_.locks.Stop();
   tenants_.Stop(absl::OkStatus());
   audit_.Stop();
 }
@@ -229,6 +239,7 @@ void StoreCore::StopGroups() {
   audit_.Stop();
   writes_.queue.Stop();
   apis_.imports->Stop();
+  apis_.locks.Stop();
   reads_.Stop();
   txns_.Stop();
   host_.Stop();
@@ -384,6 +395,7 @@ void StoreCore::Bind(rpc::MethodBinder& binder) {
   apis_.lock_waits->Bind(binder);
   consistency_.Bind(binder);
   apis_.survivors.Bind(binder);
+  apis_.tombstones.Bind(binder);
   binder.AddStream({kSnapshotMethod, auth::kStores},
                    SnapshotAcceptor({identity_.store_id, identity_.cluster_id},
                                     [snapshots = snapshots_.get()](

@@ -41,9 +41,11 @@
 #include "store/heartbeat/instruction_handler.h"
 #include "store/heartbeat/pd_sync.h"
 #include "store/heartbeat/store_heartbeat.h"
+#include "store/heartbeat/tombstone_sweeper.h"
 #include "store/heartbeat/usage_report.h"
 #include "store/kv/group_api.h"
 #include "store/kv/kv_api.h"
+#include "store/kv/lock_api.h"
 #include "store/peer/region_manager.h"
 #include "store/peer/snapshot_hub.h"
 #include "store/query/query_api.h"
@@ -88,6 +90,7 @@ struct StoreCoreOptions {
   env::Duration heartbeat_interval = StoreHeartbeatOptions{}.interval;
   // Between two searches of a region for expired keys, at least.
   env::Duration expiry_interval = ExpirySweeper::kInterval;
+  env::Duration tombstone_interval = TombstoneSweeper::kInterval;
 };
 
 // All must outlive the store.
@@ -152,7 +155,7 @@ class StoreCore {
   void ReportUnreachable(StoreId store_id) { host_.ReportUnreachable(store_id); }
   // Asks other members to lead; returns how many regions this store still leads. Thread-safe.
   size_t TransferLeadersAway(size_t attempt) { return manager_.TransferLeadersAway(attempt); }
-  // For a store that drains: feeds and quotas hold no request back any more. Thread-safe.
+  // For a store that drains: feeds, locks and quotas hold no request back any more. Thread-safe.
   void CutWaitsShort();
   // Fails the pending requests of all groups, while their callers still exist. The network may
   // still call. REQUIRES: no stage runs any more.
@@ -210,6 +213,7 @@ class StoreCore {
   // What is asked of the store by name of a method.
   struct Apis {
     Apis(const KvDependencies& deps, const StoreCoreOptions& options, StoreCore& store);
+    LockApi locks;
     KvApi kv;
     GroupApi groups;
     PieceReader pieces;
@@ -218,6 +222,7 @@ class StoreCore {
     std::unique_ptr<ImportApi> imports;
     std::unique_ptr<LockWaitApi> lock_waits;
     SurvivorsApi survivors;
+    TombstoneSweeper tombstones;
     UserGuard users;
   };
 

@@ -53,6 +53,7 @@ class Transactions {
   ErasureCheck& erasure_check() { return erasure_check_; }
   RangeDestroyer& destroyer() { return destroyer_; }
   TxnScheduler& scheduler() { return scheduler_; }
+  StoreCaller& caller() { return caller_; }
   LockResolver& resolver() { return resolver_; }
   SafePoints& safe_points() { return safe_points_; }
   GarbageCollection& gc() { return gc_; }

@@ -172,7 +172,7 @@ void RegionManager::OnMessageToUnknownGroup(net::Envelope envelope) {
     if (const auto it = tombstones_.find(region_id); it != tombstones_.end()) {
       tombstone = it->second;
     }
-    if (!is_starting) {
+    if (!is_starting && !retired_stores_.contains(envelope.from_store)) {
       action = DecideUnknown(envelope, *context, tombstone ? &*tombstone : nullptr, range_taken);
     }
     if (action == UnknownRegionAction::kKeepVote) {
@@ -209,12 +209,6 @@ void RegionManager::StepPendingVotes(RegionId region_id) {
 }
 
 // --- Life of peers ------------------------------------------------------------------------------
-
-bool RegionManager::IsTombstone(RegionId region_id, PeerId peer) {
-  MutexLock lock(mutex_);
-  const auto it = tombstones_.find(region_id);
-  return it != tombstones_.end() && it->second.peer_id >= peer;
-}
 
 void RegionManager::StartChild(const RegionViewPtr& child, bool campaign) {
   const RegionId id = child->region.id();
@@ -374,10 +368,10 @@ void RegionManager::DestroyPeer(const Region& region, PeerId self,
   Stop(region.id(), tombstone, [this, id = region.id(), self] { ForgetState(id, self); });
 }
 
-void RegionManager::DestroyUninitialized(RegionId region_id, PeerId self) {
-  RegionState tombstone{RegionState::Kind::kTombstone, self, {}};
-  tombstone.region.set_id(region_id.value());
-  Stop(region_id, tombstone, [this, region_id, self] { ForgetState(region_id, self); });
+void RegionManager::DestroyUninitialized(const metapb::Region& region, PeerId self) {
+  const RegionId id(region.id());
+  Stop(id, {RegionState::Kind::kTombstone, self, region},
+       [this, id, self] { ForgetState(id, self); });
 }
 
 // The range that the peer had when it was removed may be older than its data, because a split or a

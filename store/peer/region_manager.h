@@ -9,6 +9,7 @@
 #include <atomic>
 #include <map>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
@@ -99,13 +100,24 @@ class RegionManager final : public multiraft::Tenant {
   // Stops the group permanently. `region` is the last state known; `removed_at` is the entry that
   // removed the peer, if the state machine applied it and deleted the data itself.
   void DestroyPeer(const Region& region, PeerId self, std::optional<raft::EntryId> removed_at);
-  // A peer that never got a state was notified that it is not a member.
-  void DestroyUninitialized(RegionId region_id, PeerId self);
+  // A peer that never got a state was notified that it is not a member. `region` may have only an
+  // id.
+  void DestroyUninitialized(const metapb::Region& region, PeerId self);
   // This store is about to stop, and transfers its leaderships.
   bool is_leaving() const { return is_leaving_.load(std::memory_order_relaxed); }
   // Notifies another store that `removed` is no longer a member of `region`.
   void TellRemoved(StoreId store, const metapb::Region& region, PeerId removed);
   void SendToStore(net::Envelope envelope);
+
+  // --- For the sweeper of tombstones ------------------------------------------------------------
+  size_t tombstone_count();
+  // In the order of their regions' ids, until they have `max_bytes`. It leaves out those without a
+  // range, and those whose region has a peer here again.
+  std::vector<RegionState> ListTombstones(RegionId after, size_t max_bytes);
+  // Nothing happens if the region has had another peer here meanwhile.
+  void DropTombstone(RegionId region_id, PeerId peer);
+  // Their messages create no peers.
+  void SetRetiredStores(std::set<StoreId> stores);
 
   // --- For merges (operation/merge.h) -----------------------------------------------------------
   // Starts a flush, so that what was written so far becomes durable soon.
@@ -160,6 +172,7 @@ class RegionManager final : public multiraft::Tenant {
   Mutex mutex_;
   std::map<RegionId, Group> groups_ ABSL_GUARDED_BY(mutex_);
   std::map<RegionId, RegionState> tombstones_ ABSL_GUARDED_BY(mutex_);
+  std::set<StoreId> retired_stores_ ABSL_GUARDED_BY(mutex_);
   // Children whose uninitialized peers must be destroyed first.
   std::map<RegionId, WaitingChild> waiting_ ABSL_GUARDED_BY(mutex_);
   PendingVotes votes_ ABSL_GUARDED_BY(mutex_);

@@ -120,7 +120,9 @@ bool RegionPeer::AcceptMessage(const net::Envelope& envelope) {
                message.to);
       destroying_ = true;
       if (view_ == nullptr) {
-        env_.manager->DestroyUninitialized(self_.region_id, self_.peer_id);
+        metapb::Region unknown;
+        unknown.set_id(self_.region_id.value());
+        env_.manager->DestroyUninitialized(unknown, self_.peer_id);
       } else {
         env_.manager->DestroyPeer(view_->region, self_.peer_id, std::nullopt);
       }
@@ -379,7 +381,7 @@ void RegionPeer::OnRemovedNotice(const metapb::Region& region, PeerId removed) {
            self_.peer_id, newer.epoch().conf_ver);
   destroying_ = true;
   if (view_ == nullptr) {
-    env_.manager->DestroyUninitialized(self_.region_id, self_.peer_id);
+    env_.manager->DestroyUninitialized(region, self_.peer_id);
     return;
   }
   published_->Unpublish();
