@@ -3,11 +3,11 @@
 #include <spdlog/fmt/fmt.h>
 
 #include <algorithm>
-#include <optional>
+#include <set>
 #include <vector>
 
 #include "common/base/status_macros.h"
-#include "tests/sim/fault/fault.h"
+#include "tests/sim/fault/circumstances.h"
 
 namespace flotilla::sim {
 namespace {
@@ -16,18 +16,6 @@ namespace {
 constexpr KeyspaceId kProbedKeyspace{900};
 constexpr int kProbedRegions = 4;
 constexpr env::Duration kProbeTurn = std::chrono::milliseconds(125);
-constexpr env::Duration kSetupPatience = std::chrono::seconds(30);
-
-template <typename Response, typename Request>
-absl::Status CallPdAndWait(Cluster& cluster, const char* method, const Request& request) {
-  const auto status = std::make_shared<std::optional<absl::Status>>();
-  cluster.clients().front()->pd().CallMethod<Request, Response>(
-      method, request,
-      [status](const absl::StatusOr<Response>& answer) { *status = answer.status(); });
-  Await(
-      cluster, [&] { return status->has_value(); }, kSetupPatience);
-  return status->value_or(absl::DeadlineExceededError(method));
-}
 
 }  // namespace
 
@@ -44,30 +32,68 @@ std::string Availability::Run(env::Duration time) {
     cluster_.violations().Add("availability: cannot prepare: " + status.ToString());
     return name;
   }
-  used_regions_ = kProbedRegions - 1;
+  const Circumstances& circumstances = cluster_.plan().circumstances;
+  const bool is_idle = circumstances.load == Circumstances::Load::kNoneAtFirst;
+  used_regions_ = is_idle ? 0 : kProbedRegions - 1;
   cluster_.RunFor(std::chrono::milliseconds(random_.Between(8000, 10'000)));
-  used_regions_ = kProbedRegions;
-  const Victim victim = ChooseVictim(is_member);
+  LastingFault::Verdict verdict = is_member ? fault.for_member : fault.for_store;
+  if (fault.needs_writes && circumstances.load != Circumstances::Load::kMixed) {
+    verdict = LastingFault::Verdict::kAny;
+  }
+  StoreNode* const store = is_member ? nullptr : &ChooseStore();
+  // The resignations of an earlier fault would look like false alarms.
+  const std::string recovered =
+      verdict == LastingFault::Verdict::kNoAlarm ? "" : RunEarlierFault(cluster_, store, random_);
+  if (const absl::Status status = BeginWork(cluster_, store, random_); !status.ok()) {
+    cluster_.violations().Add("availability: cannot begin the work: " + status.ToString());
+  }
+  if (!is_idle) used_regions_ = kProbedRegions;
+  const Victim victim = VictimOf(store);
   cluster_.Note(fmt::format("{} begins at {}", name, victim.host));
   fault.begin(cluster_, victim);
   // Flapping has ended by now, and its victim's probation may end after 30 s.
   if (fault.name == "flapping") time = std::min<env::Duration>(time, std::chrono::seconds(20));
-  cluster_.RunFor(time);
-  CheckVerdict(is_member ? fault.for_member : fault.for_store, victim);
+  Endure(time, victim);
+  CheckVerdict(verdict, victim, recovered);
+  MaybeRestartAnother(cluster_, victim, random_);
   cluster_.Note(
       fmt::format("the longest gap of {} was {:.1f} s", name, env::Seconds(longest_gap_)));
   return name;
 }
 
-absl::Status Availability::Prepare() {
-  const auto is_replicated = [this] {
-    const std::vector<store::RegionViewPtr> led = cluster_.Led();
-    return !led.empty() && std::ranges::all_of(led, [](const auto& view) {
-      return view->region.conf_state().voters.size() >= 3;
-    });
+// The other queues have limits in bytes, which check/check.cc watches.
+void Availability::Endure(env::Duration time, const Victim& victim) {
+  StoreNode* const store = cluster_.StoreOf(victim.raft_id);
+  const auto waiting_writes = [store] {
+    return store == nullptr ? 0 : store->core().host().Queues().log_writes;
   };
-  if (!Await(cluster_, is_replicated, kSetupPatience))
+  cluster_.RunFor(time / 4);
+  used_regions_ = kProbedRegions;
+  const uint64_t before = waiting_writes();
+  cluster_.RunFor(time - time / 4);
+  // Each replica that was at rest may add a write, and so may its vote.
+  if (store != nullptr && waiting_writes() > before + 2 * store->core().index().size() + 10) {
+    cluster_.violations().Add(
+        fmt::format("resources: the queue of the log of {} grew from {} to {}", victim.host, before,
+                    waiting_writes()));
+  }
+}
+
+bool Availability::IsReplicated() {
+  const std::vector<store::RegionViewPtr> led = cluster_.Led();
+  return !led.empty() && std::ranges::all_of(led, [this](const auto& view) {
+    std::set<std::string> zones;
+    for (const PeerId voter : view->region.conf_state().voters)
+      zones.insert(cluster_.StoreOf(view->region.StoreOf(voter))->zone());
+    return zones.size() >= 3;
+  });
+}
+
+absl::Status Availability::Prepare() {
+  if (!Await(
+          cluster_, [this] { return IsReplicated(); }, kSetupPatience))
     return absl::DeadlineExceededError("too few replicas");
+  RETURN_IF_ERROR(AddIdleRegions(cluster_));
   pdpb::SplitRegionsRequest split;
   for (const auto& codec :
        {client::KeyCodec::V2(kProbedKeyspace), client::KeyCodec::TxnV2(kProbedKeyspace)}) {
@@ -75,8 +101,11 @@ absl::Status Availability::Prepare() {
       split.add_split_keys(codec.ToRegionKey(codec.ToRequestKey(std::to_string(region))));
   }
   RETURN_IF_ERROR(
-      CallPdAndWait<pdpb::SplitRegionsResponse>(cluster_, "pdpb.PD/SplitRegions", split));
-  if (random_.Chance(0.3)) RETURN_IF_ERROR(PinLeaders(cluster_.stores().front()->id()));
+      CallPdAndWait<pdpb::SplitRegionsResponse>(cluster_, "pdpb.PD/SplitRegions", split).status());
+  // The rule would put two replicas into one of the larger zones.
+  if (random_.Chance(0.3) && cluster_.plan().circumstances.zones.empty()) {
+    RETURN_IF_ERROR(PinLeaders(cluster_.stores().front()->id()));
+  }
   ClientNodeOptions options{.library = {}, .keyspace = kProbedKeyspace};
   options.library.pd_addresses.clear();
   options.library.zone = cluster_.plan().client.library.zone;
@@ -101,7 +130,8 @@ absl::Status Availability::PinLeaders(StoreId store) {
   label.set_store_id(store.value());
   (*label.mutable_labels())["leads"] = "yes";
   RETURN_IF_ERROR(CallPdAndWait<steering::v1::UpdateStoreResponse>(
-      cluster_, "flotilla.steering.v1.Steering/UpdateStore", label));
+                      cluster_, "flotilla.steering.v1.Steering/UpdateStore", label)
+                      .status());
   for (const bool leads : {true, false}) {
     steering::v1::SetPlacementRuleRequest request;
     steering::v1::PlacementRule& rule = *request.mutable_rule();
@@ -116,20 +146,32 @@ absl::Status Availability::PinLeaders(StoreId store) {
     constraint.set_op(leads ? steering::v1::LabelConstraint::EXISTS
                             : steering::v1::LabelConstraint::NOT_EXISTS);
     RETURN_IF_ERROR(CallPdAndWait<steering::v1::SetPlacementRuleResponse>(
-        cluster_, "flotilla.steering.v1.Steering/SetPlacementRule", request));
+                        cluster_, "flotilla.steering.v1.Steering/SetPlacementRule", request)
+                        .status());
   }
   return absl::OkStatus();
 }
 
-Victim Availability::ChooseVictim(bool is_member) {
-  if (is_member) {
+StoreNode& Availability::ChooseStore() {
+  const auto codec = client::KeyCodec::V2(kProbedKeyspace);
+  const std::string key = codec.ToRegionKey(codec.ToRequestKey("0"));
+  for (const store::RegionViewPtr& view : cluster_.Led()) {
+    if (view->region.range().Contains(key))
+      return *cluster_.StoreOf(StoreId(view->self.store_id()));
+  }
+  return *cluster_.stores().front();
+}
+
+Victim Availability::VictimOf(StoreNode* store) {
+  if (store == nullptr) {
+    Await(
+        cluster_, [&] { return cluster_.PdLeader() != nullptr; }, kBound);
     PdNode* const node = cluster_.PdLeader();
-    CHECK(node != nullptr) << "PD has no leader before any fault";
+    CHECK(node != nullptr) << "PD has no leader without a fault";
     return {node->host(), node->raft_id(), &node->scheduler(), [node] { node->Kill(); }};
   }
-  StoreNode* const node = cluster_.stores().front().get();
-  return {node->host(), node->id(), &node->scheduler(),
-          [node] { node->Kill(testing::CrashMoment::kBetweenSteps); }};
+  return {store->host(), store->id(), &store->scheduler(),
+          [store] { store->Kill(testing::CrashMoment::kBetweenSteps); }};
 }
 
 void Availability::Look() {
@@ -160,6 +202,7 @@ void Availability::BeginOperations(int region) {
   const std::string key = std::to_string(region);
   raw_->raw().GetAsync(
       key, {}, [done = Track({"get", region})](const auto& value) { done(value.status()); });
+  if (cluster_.plan().circumstances.load == Circumstances::Load::kReads) return;
   raw_->raw().PutAsync(key, "value", {}, Track({"put", region}));
   auto write = [region, other = (region + 1) % used_regions_, turn = turns_,
                 done = Track({"transaction", region})](absl::StatusOr<client::Transaction> begun) {
@@ -172,7 +215,8 @@ void Availability::BeginOperations(int region) {
   transactions_->txn().BeginAsync({}, std::move(write));
 }
 
-void Availability::CheckVerdict(LastingFault::Verdict verdict, const Victim& victim) {
+void Availability::CheckVerdict(LastingFault::Verdict verdict, const Victim& victim,
+                                const std::string& recovered) {
   using Verdict = LastingFault::Verdict;
   const auto complain = [&](const std::string& text) {
     cluster_.violations().Add("health: " + text);
@@ -187,6 +231,9 @@ void Availability::CheckVerdict(LastingFault::Verdict verdict, const Victim& vic
   for (const auto& finding : report.findings()) {
     const bool is_of_victim = finding.text().find(victim.host) != std::string::npos;
     is_named |= is_of_victim;
+    if (finding.cause() == "probation" && !recovered.empty() &&
+        finding.text().find(recovered) != std::string::npos)
+      continue;
     if (verdict == Verdict::kNoAlarm || !is_of_victim) complain("a false alarm: " + finding.text());
   }
   if (verdict == Verdict::kNoAlarm) {

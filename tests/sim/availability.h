@@ -1,6 +1,7 @@
 // Checks progress during a fault, and not only after it. One fault begins and stays. Meanwhile a
 // client starts gets, puts and transactions in each of its regions, without waiting for earlier
-// ones, and no kind may go without a success for longer than the bound.
+// ones, and no kind may go without a success for longer than the bound. The plan's circumstances
+// vary what else happens.
 //
 // Not thread-safe.
 #ifndef FLOTILLA_TESTS_SIM_AVAILABILITY_H_
@@ -39,11 +40,18 @@ class Availability {
 
   absl::Status Prepare();
   absl::Status PinLeaders(StoreId store);
-  Victim ChooseVictim(bool is_member);
+  bool IsReplicated();
+  // The leader of a probed region, because another store may have no replica.
+  StoreNode& ChooseStore();
+  // Null: PD's leader.
+  Victim VictimOf(StoreNode* store);
   void BeginOperations(int region);
   // Returns what takes the operation's status.
   std::function<void(const absl::Status&)> Track(const Series& series);
-  void CheckVerdict(LastingFault::Verdict verdict, const Victim& victim);
+  void Endure(env::Duration time, const Victim& victim);
+  // `recovered` is the host of an earlier fault.
+  void CheckVerdict(LastingFault::Verdict verdict, const Victim& victim,
+                    const std::string& recovered);
 
   Cluster& cluster_;
   env::Random random_;

@@ -50,6 +50,7 @@ Cluster::Cluster(const Plan& plan, const TraceFilter& trace)
   StoreNodeOptions store = plan_.store;
   store.pd = pd_addresses;
   for (int i = 1; i <= plan_.stores; ++i) {
+    if (!plan_.circumstances.zones.empty()) store.zone = plan_.circumstances.zones.at(i - 1);
     stores_.push_back(std::make_unique<StoreNode>(
         StoreNode::Place{&world_, &fabric_, &network_, &promises_, &logs_, &transactions_}, store,
         fmt::format("store{}", i), DrawClock()));

@@ -1,8 +1,7 @@
 // Clients contend for one lock while servers and links fail.
-#include "client/sdk/lease.h"
-
 #include <gtest/gtest.h>
 
+#include "client/sdk/lease_contender.h"
 #include "tests/sim/timed_client.h"
 
 namespace flotilla::sim {
@@ -47,20 +46,20 @@ class Contest {
 
  private:
   static Plan PlanOf(uint64_t seed) {
-    Plan plan = Plan::Draw(seed, Profile::kLasting);
-    plan.stores = plan.clients = 3;
+    Plan plan = Plan::WithDefaults(seed);
+    plan.clients = 3;
     return plan;
   }
   void Contend(Contender& one) {
     if (one.holds() || std::exchange(one.is_waiting, true)) return;
-    Lease::Acquire(static_cast<client::Core*>(one.node->raw().core()),
-                   {"lock", kLease, seconds(60)},
-                   [this, &one](absl::StatusOr<std::shared_ptr<Lease>> lease) {
-                     one.is_waiting = false;
-                     if (!lease.ok()) return;
-                     EXPECT_GT((*lease)->token(), std::exchange(token_, (*lease)->token()));
-                     one.lease = *std::move(lease);
-                   });
+    client::AcquireLease(static_cast<client::Core*>(one.node->raw().core()),
+                         {"lock", kLease, seconds(60)},
+                         [this, &one](absl::StatusOr<std::shared_ptr<Lease>> lease) {
+                           one.is_waiting = false;
+                           if (!lease.ok()) return;
+                           EXPECT_GT((*lease)->token(), std::exchange(token_, (*lease)->token()));
+                           one.lease = *std::move(lease);
+                         });
   }
 
   // The cluster's end calls them back.
@@ -85,6 +84,90 @@ TEST(LeaseTest, TheHolderKeepsTheLockThroughAFrozenStoreAndLosesItWhenCutOff) {
   EXPECT_NE(contest.holder(), nullptr);
   EXPECT_GT(contest.token(), token);
   EXPECT_TRUE(cluster.HealAll().ok());
+}
+
+// Each of its two clients takes the lock when it is told to.
+class LeaseStepsTest : public TimedClientTest {
+ protected:
+  using Outcome = std::optional<absl::StatusOr<std::shared_ptr<Lease>>>;
+
+  void Begin(size_t client, seconds length, std::chrono::milliseconds wait, Outcome& outcome) {
+    client::AcquireLease(static_cast<client::Core*>(cluster_.clients()[client]->raw().core()),
+                         {"lock", length, wait, "client" + std::to_string(client)},
+                         [&outcome](auto lease) { outcome = std::move(lease); });
+  }
+  // Sets `took_ms_`.
+  void Await(const Outcome& outcome) {
+    const env::Instant began = cluster_.world().now();
+    CHECK(cluster_.world().RunUntil([&] { return outcome.has_value(); }, seconds(100)));
+    took_ms_ = env::Millis(cluster_.world().now() - began);
+  }
+  absl::StatusOr<std::shared_ptr<Lease>> Take(size_t client, seconds length,
+                                              std::chrono::milliseconds wait = {}) {
+    Outcome outcome;
+    Begin(client, length, wait, outcome);
+    Await(outcome);
+    return *outcome;
+  }
+  void RunFor(env::Duration time) { cluster_.world().RunFor(time); }
+};
+
+TEST_F(LeaseStepsTest, AFailureKeepsItsWaitAndLeavesNothingBehind) {
+  ASSERT_EQ(Put("v"), absl::OkStatus());
+  FreezePd();
+  EXPECT_FALSE(Take(0, seconds(600), seconds(1)).ok());
+  EXPECT_LT(took_ms_, 2000);
+  ASSERT_EQ(cluster_.HealAll(), absl::OkStatus());
+  RunFor(seconds(4));
+  EXPECT_EQ(Take(1, kLease).status(), absl::OkStatus());
+  for (auto& node : cluster_.stores()) node->scheduler().Pause();
+  EXPECT_FALSE(Take(0, kLease, std::chrono::milliseconds(500)).ok());
+  EXPECT_LT(took_ms_, 1000);
+}
+
+TEST_F(LeaseStepsTest, ARefusalNamesTheHolder) {
+  const auto held = Take(0, kLease);
+  EXPECT_EQ(Take(1, kLease).status(),
+            absl::AbortedError("the lock is held by another client, client0"));
+}
+
+TEST_F(LeaseStepsTest, AWaiterGetsTheLockWithinRoundTripsOfItsRelease) {
+  std::shared_ptr<Lease> held = Take(0, kLease).value();
+  for (size_t turn = 1; turn <= 8; ++turn) {
+    Outcome next;
+    Begin(turn % 2, kLease, seconds(60), next);
+    RunFor(std::chrono::milliseconds(4000 + 311 * turn));
+    ASSERT_FALSE(next.has_value());
+    held->Release([](const absl::Status&) {});
+    Await(next);
+    EXPECT_LT(took_ms_, 20) << turn;
+    held = next->value();
+  }
+}
+
+TEST_F(LeaseStepsTest, ALeaseOutlastsSlowRenewals) {
+  const std::shared_ptr<Lease> held = Take(0, seconds(3)).value();
+  // A renewal takes longer than a fifth of the lease.
+  for (auto& node : cluster_.stores())
+    node->scheduler().SlowStage("log-writer", std::chrono::milliseconds(800));
+  RunFor(seconds(20));
+  EXPECT_GT(held->Left(), env::Duration::zero());
+}
+
+TEST_F(LeaseStepsTest, TheHolderLearnsOfALossBeforeAnotherGetsTheLock) {
+  const std::shared_ptr<Lease> held = Take(0, kLease).value();
+  std::vector<bool> ends;
+  for (int i = 0; i < 2; ++i) held->OnEnd([&ends](bool is_lost) { ends.push_back(is_lost); });
+  RunFor(2 * kLease);
+  EXPECT_EQ(ends, std::vector{false});
+  cluster_.Isolate(cluster_.clients()[0]->host());
+  const std::shared_ptr<Lease> next = Take(1, kLease, seconds(60)).value();
+  EXPECT_LT(took_ms_, 10'100);
+  EXPECT_EQ(ends, (std::vector{false, true}));
+  next->OnEnd([&ends](bool is_lost) { ends.push_back(is_lost); });
+  next->Release([](const absl::Status&) {});
+  RunFor(2 * kLease);
+  EXPECT_EQ(ends, (std::vector{false, true, false}));
 }
 
 TEST(LeaseTest, ThereIsOneHolderAtATimeWithEverGreaterTokens) {

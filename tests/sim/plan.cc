@@ -324,6 +324,13 @@ void DrawQuarantines(env::Random random, Plan& plan) {
   if (random.Chance(0.15)) plan.faults.push_back({"quarantine", 2});
 }
 
+// Tombstones go within seconds, unless the network repeats messages that are older than that.
+void DrawTombstones(env::Random random, Plan& plan) {
+  if (plan.network.replay == 0 && random.Chance(0.7)) {
+    plan.store.core.tombstone_interval = seconds(OneOf(random, {2, 5}));
+  }
+}
+
 // The product's default options, as far as a simulation can run with them.
 Plan Defaults(uint64_t seed) {
   Plan plan;
@@ -355,6 +362,40 @@ Plan DrawLasting(uint64_t seed) {
   return plan;
 }
 
+// The first three stores are in the three zones, and the first zone gets most of the others.
+void DrawZones(env::Random random, Plan& plan) {
+  if (random.Chance(0.5)) return;
+  plan.stores = static_cast<int>(random.Between(4, 9));
+  plan.circumstances.zones = {"store1", "zone2", "zone3"};
+  while (std::ssize(plan.circumstances.zones) < plan.stores) {
+    plan.circumstances.zones.emplace_back(OneOf(random, {"store1", "store1", "zone2"}));
+  }
+}
+
+void DrawCircumstances(env::Random random, Plan& plan) {
+  using Load = Circumstances::Load;
+  using Earlier = Circumstances::EarlierFault;
+  using Work = Circumstances::Work;
+  Circumstances& drawn = plan.circumstances;
+  DrawZones(random.Fork("zones"), plan);
+  drawn.load = OneOf(random, {Load::kMixed, Load::kMixed, Load::kReads, Load::kNoneAtFirst});
+  if (drawn.load != Load::kMixed) {
+    plan.txn = {};
+    plan.max_client_pause = std::chrono::hours(1);
+  }
+  if (drawn.load == Load::kReads || random.Chance(0.3)) plan.store.disk.miss_chance = 1;
+  drawn.idle_regions = random.Chance(0.002) ? 2000 : random.Chance(0.1) ? 60 : 0;
+  // Awake, so many would take most of the run's time.
+  if (drawn.idle_regions > 0) plan.store.core.host.hibernate_after_ticks = 3;
+  if (random.Chance(0.4)) {
+    drawn.earlier = OneOf(random, {Earlier::kOtherDiskHangs, Earlier::kAllDisksPause,
+                                   Earlier::kOtherStoreDies, Earlier::kPdPauses});
+  }
+  if (random.Chance(0.5)) {
+    drawn.work = OneOf(random, {Work::kMerges, Work::kDrain, Work::kRollingRestart});
+  }
+}
+
 }  // namespace
 
 absl::StatusOr<Profile> ProfileOf(std::string_view name) {
@@ -373,8 +414,12 @@ absl::StatusOr<Profile> ProfileOf(std::string_view name) {
 
 // Each subject has a generator of its own, so that a change to one leaves the others' draws alone.
 Plan Plan::Draw(uint64_t seed, Profile profile) {
-  if (profile == Profile::kLasting) return DrawLasting(seed);
   const env::Random random = env::Random(seed).Fork("plan");
+  if (profile == Profile::kLasting) {
+    Plan plan = DrawLasting(seed);
+    DrawCircumstances(random.Fork("circumstances"), plan);
+    return plan;
+  }
   const bool has_faults = profile != Profile::kQuiet;
   Plan plan = Defaults(seed);
   plan.query_share = 0.5;
@@ -404,7 +449,14 @@ Plan Plan::Draw(uint64_t seed, Profile profile) {
     DrawWriteQueue(random.Fork("write queue"), plan);
     DrawDetours(random.Fork("detours"), plan);
     DrawQuarantines(random.Fork("quarantines"), plan);
+    DrawTombstones(random.Fork("tombstones"), plan);
   }
+  return plan;
+}
+
+Plan Plan::WithDefaults(uint64_t seed) {
+  Plan plan = DrawLasting(seed);
+  plan.stores = 3;
   return plan;
 }
 

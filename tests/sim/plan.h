@@ -65,6 +65,22 @@ struct TxnPlan {
   bool are_users = false;
 };
 
+// What else is the case while a lasting fault stays (availability.h).
+struct Circumstances {
+  enum class Load { kMixed, kReads, kNoneAtFirst };
+  // It has ended seconds before the lasting one begins.
+  enum class EarlierFault { kNone, kOtherDiskHangs, kAllDisksPause, kOtherStoreDies, kPdPauses };
+  // It becomes due around the fault's beginning.
+  enum class Work { kNone, kMerges, kDrain, kRollingRestart };
+
+  // Of each store. Empty: each is a zone of its own.
+  std::vector<std::string> zones;
+  Load load = Load::kMixed;
+  int idle_regions = 0;
+  EarlierFault earlier = EarlierFault::kNone;
+  Work work = Work::kNone;
+};
+
 struct Plan {
   uint64_t seed = 1;
   int pd_members = 3;
@@ -91,8 +107,11 @@ struct Plan {
   TxnPlan txn;
   double query_share = 0;
   bool has_lasting_fault = false;
+  Circumstances circumstances;
 
   static Plan Draw(uint64_t seed, Profile profile);
+  // Three stores and the default options of the profile kLasting, without its circumstances.
+  static Plan WithDefaults(uint64_t seed);
   // Nothing is drawn, so a test with this plan does not change with the random runs. It has one
   // client, short heartbeats, and neither faults nor merges.
   static Plan ForScenario(int pd_members, int stores);

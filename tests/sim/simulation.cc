@@ -107,6 +107,8 @@ void Simulation::RunFor(env::Duration time) {
       cluster_.violations().Add(fmt::format("resources: more than {} steps", kMaxSteps));
       return;
     }
+    // Each look goes through all regions.
+    if (++looks_ % (1 + plan_.circumstances.idle_regions / 20) != 0) continue;
     for (const auto& check : checks_) check->Look(cluster_);
   }
 }

@@ -73,6 +73,7 @@ class Simulation {
   const env::Duration faulty_;
   env::Random random_;
   uint32_t strikes_ = 0;
+  int looks_ = 0;
   const Faults faults_ = MakeFaults();
   const Checks checks_ = MakeChecks();
   // The cluster's end tells these of what still waits.

@@ -15,8 +15,7 @@ namespace flotilla::sim {
 class TimedClientTest : public ::testing::Test {
  protected:
   static Plan PlanIn(const std::string& zone) {
-    Plan plan = Plan::Draw(1, Profile::kLasting);
-    plan.stores = 3;
+    Plan plan = Plan::WithDefaults(1);
     plan.client.library.zone = zone;
     return plan;
   }

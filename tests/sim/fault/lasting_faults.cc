@@ -1,6 +1,8 @@
 #include "tests/sim/fault/lasting_faults.h"
 
 #include <chrono>
+#include <set>
+#include <utility>
 #include <variant>
 #include <vector>
 
@@ -46,15 +48,37 @@ void HangApply(Cluster&, const Victim& victim) {
   for (const char* stage : {"apply-0", "apply-1"}) victim.process->HoldStage(stage, true);
 }
 
+void HangReads(Cluster&, const Victim& victim) {
+  for (const char* stage : {"keys-0", "keys-1"}) victim.process->HoldStage(stage, true);
+}
+
 // Behind one packet that is too large, TCP delivers nothing more on the connection for entries.
-void LoseLargePackets(Cluster& cluster, const Victim& victim) {
-  cluster.network().SetFilter([id = victim.raft_id](const net::Envelope& envelope) {
+void LoseLargePackets(Cluster& cluster, std::set<StoreId> behind) {
+  cluster.network().SetFilter([behind = std::move(behind)](const net::Envelope& envelope) {
     const raft::MessageBody& body = envelope.message.body;
     const bool replicates = std::holds_alternative<raft::AppendRequest>(body) ||
                             std::holds_alternative<raft::AppendResponse>(body) ||
                             std::holds_alternative<raft::AppendRejection>(body);
-    return !replicates || (envelope.from_store != id && envelope.to_store != id);
+    return !replicates ||
+           behind.contains(envelope.from_store) == behind.contains(envelope.to_store);
   });
+}
+
+// The stores in the victim's zone. A member of PD counts as in the zone of the last store.
+std::vector<StoreNode*> ZoneOf(Cluster& cluster, const Victim& victim) {
+  const StoreNode* const one = victim.host.starts_with("pd") ? cluster.stores().back().get()
+                                                             : cluster.StoreOf(victim.raft_id);
+  std::vector<StoreNode*> zone;
+  for (const auto& node : cluster.stores()) {
+    if (node->zone() == one->zone()) zone.push_back(node.get());
+  }
+  return zone;
+}
+
+void LoseLargePacketsOfZone(Cluster& cluster, const Victim& victim) {
+  std::set<StoreId> behind = {victim.raft_id};
+  for (const StoreNode* node : ZoneOf(cluster, victim)) behind.insert(node->id());
+  LoseLargePackets(cluster, std::move(behind));
 }
 
 // TCP turns a loss into a delay. The id 0 stands for all servers.
@@ -78,9 +102,8 @@ void Flap(Cluster& cluster, const Victim& victim) {
 }
 
 void LoseZone(Cluster& cluster, const Victim& victim) {
-  cluster.Isolate(victim.host);
-  cluster.Isolate(victim.host.starts_with("pd") ? cluster.stores().back()->host()
-                                                : cluster.PdLeader()->host());
+  cluster.Isolate(cluster.PdLeader()->host());
+  for (const StoreNode* node : ZoneOf(cluster, victim)) cluster.Isolate(node->host());
 }
 
 // The clients share a zone with one store and one member, and PD's leader with another store.
@@ -131,13 +154,23 @@ constexpr LastingFault kLastingFaults[] = {
        CutFromPd(cluster, it);
      },
      Verdict::kOutlier},
-    {"apply-hangs", HangApply, Verdict::kOutlier, Verdict::kOutlier},
+    {"reads-hang", HangReads},
+    {"disk-hangs",
+     [](Cluster& cluster, const Victim& it) {
+       HangLog(cluster, it);
+       HangReads(cluster, it);
+     },
+     Verdict::kOutlier, Verdict::kOutlier},
+    {"apply-hangs", HangApply, Verdict::kOutlier, Verdict::kOutlier, /*needs_writes=*/true},
     {"raft-thread-hangs", [](Cluster&, const Victim& it) { it.process->HoldStage("raft-0", true); },
      Verdict::kNamed, Verdict::kNamed},
-    {"large-packets-lost", LoseLargePackets, Verdict::kOutlier, Verdict::kOutlier},
+    {"large-packets-lost",
+     [](Cluster& cluster, const Victim& it) { LoseLargePackets(cluster, {it.raft_id}); },
+     Verdict::kOutlier, Verdict::kOutlier},
+    {"zone-loses-large-packets", LoseLargePacketsOfZone, Verdict::kSeveral, Verdict::kSeveral},
     {"slow-disk",
      [](Cluster&, const Victim& it) { it.process->SlowStage("log-writer", milliseconds(30)); },
-     Verdict::kOutlier, Verdict::kOutlier},
+     Verdict::kOutlier, Verdict::kOutlier, /*needs_writes=*/true},
     {"slow-network", [](Cluster& cluster, const Victim& it) { DelayLinks(cluster, it.raft_id, 1); },
      Verdict::kOutlier, Verdict::kOutlier},
     {"lossy-network",

@@ -37,6 +37,8 @@ struct LastingFault {
   Verdict for_store = Verdict::kAny;
   // For PD's leader.
   Verdict for_member = Verdict::kAny;
+  // Without them nothing shows the fault, so the verdict on the victim is kAny.
+  bool needs_writes = false;
 };
 
 std::span<const LastingFault> LastingFaults();

@@ -130,10 +130,9 @@ absl::Status StoreNode::Open(Running& running, env::Random random) {
   metapb::Store self;
   self.set_id(identity.store_id.value());
   self.set_address(host_);
-  // Each store is a zone of its own.
-  metapb::StoreLabel& zone = *self.add_labels();
-  zone.set_key("zone");
-  zone.set_value(host_.substr(0, host_.find(':')));
+  metapb::StoreLabel& label = *self.add_labels();
+  label.set_key("zone");
+  label.set_value(zone());
   self.set_version("8.5.0");
   self.set_git_hash(release_);
   self.set_start_timestamp(process.scheduler.WallMillis() / 1000);

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "common/config/option_set.h"
+#include "common/env/adjusted_clock.h"
 #include "common/env/random.h"
 #include "common/pdclient/pd_client.h"
 #include "store/store_core.h"
@@ -20,7 +21,6 @@
 #include "tests/support/fault_network.h"
 #include "tests/support/nemesis.h"
 #include "tests/support/raft_promises.h"
-#include "common/env/adjusted_clock.h"
 
 namespace flotilla::sim {
 
@@ -33,6 +33,8 @@ struct StoreNodeOptions {
   // Each start draws its numbers of raft and apply workers, up to this; 0: as in `core`.
   int max_workers = 0;
   std::vector<std::string> pd;
+  // Empty: the store is a zone of its own.
+  std::string zone;
   // It enforces grants; see SimServer::Identify.
   bool has_users = false;
 };
@@ -55,6 +57,9 @@ class StoreNode {
 
   // Another one after each Wipe.
   const std::string& host() const { return host_; }
+  std::string zone() const {
+    return options_.zone.empty() ? host_.substr(0, host_.find(':')) : options_.zone;
+  }
   // 0 until it was started for the first time.
   StoreId id() const { return id_; }
   bool IsUp() const { return running_ != nullptr; }

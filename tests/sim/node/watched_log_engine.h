@@ -25,6 +25,7 @@ class WatchedLogEngine final : public raftlog::LogEngine {
     if (status.ok()) history_->OnWritten(store_, batch, *log_);
     return status;
   }
+  absl::Status Probe() override { return log_->Probe(); }
   absl::StatusOr<std::map<RegionId, raftlog::GroupState>> LoadAll() const override {
     return Checked(log_->LoadAll());
   }
