@@ -22,7 +22,7 @@ import threading
 import time
 from typing import Callable
 
-from site_model import MEMBERS, PROGRAMS, STORES, Site, address, await_that
+from site_model import FOURTH, MEMBERS, PROGRAMS, STORES, Site, address, await_that
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.append(str(HERE.parent))
@@ -49,6 +49,8 @@ class Row:
     value_bytes: int = 100
     store_flags: tuple[str, ...] = ()
     is_large: bool = False
+    is_uneven: bool = False
+    kinds: str = "get,put,txn"
     # The failure takes so long to have an effect.
     onset: int = 0
 
@@ -60,6 +62,27 @@ def hang_log(site: Site) -> None:
 def hang_log_without_pd(site: Site) -> None:
     site.link(["s1"], ["p1"], loss=1)
     hang_log(site)
+
+
+def hang_log_after_another(site: Site) -> None:
+    threading.Timer(6, site.hold("s2", "log-writer", SYNCS, FOR_EVER).kill).start()
+    threading.Timer(9, hang_log, [site]).start()
+
+
+def restart_beside_hung_log(site: Site) -> None:
+    def stop_if_allowed() -> None:
+        if site.run("store", "can-stop", address("s2")).returncode == 0:
+            site.signal("s2", signal.SIGTERM)
+    hang_log(site)
+    threading.Timer(6, stop_if_allowed).start()
+
+
+def swap_addresses(site: Site) -> None:
+    for name in "s1", FOURTH:
+        site.signal(name, signal.SIGKILL)
+        site.servers[name].wait()
+    site.start_server("s1", FOURTH)
+    site.start_server(FOURTH, "s1")
 
 
 def pin_leaders(site: Site) -> None:
@@ -108,10 +131,16 @@ ROWS = [
     Row("store's log hangs", 3, hang_log),
     Row("log hangs under a leader rule", 3, hang_log, prepare=pin_leaders, has_etcd=False),
     Row("log hangs, cut from PD's leader", 3, hang_log_without_pd, has_etcd=False),
+    Row("log hangs, only gets", 3, hang_log, has_etcd=False, kinds="get"),
+    Row("log hangs 3 s after another store's", 3, hang_log_after_another, has_etcd=False, seconds=32, onset=9),
+    Row("log hangs during a rolling restart", 3, restart_beside_hung_log, has_etcd=False),
     Row("data engine's syncs hang", 5, lambda site: site.hold("s1", "rocksdb", SYNCS, FOR_EVER), has_etcd=False, seconds=45,
         value_bytes=15_000, store_flags=("--storage.memtable=4MiB",), onset=20),
     Row("apply thread frozen", 5, lambda site: site.hold("s1", "apply", "all", FOR_EVER), has_etcd=False),
     Row("large packets lost at one store", 5, lambda site: site.link(["s1"], STORES, mtu=1400), value_bytes=2000),
+    Row("large packets lost at a zone of two stores", 5, lambda site: site.link(["s1", FOURTH], STORES, mtu=1400),
+        value_bytes=2000, has_etcd=False, is_uneven=True),
+    Row("two stores of a zone swap addresses", 2.5, swap_addresses, has_etcd=False, seconds=38, is_uneven=True),
     Row("stores' standard error blocks", 1, block_logs, ""),
     Row("client cut from one store", 3, lambda site: site.link(["client"], ["s1"], loss=1)),
     Row("client cut from PD's leader", 3, lambda site: site.link(["client"], ["p1"], loss=1), "p1"),
@@ -155,7 +184,7 @@ def start_clients(site: Site, row: Row) -> dict[str, pathlib.Path]:
     files = {name: site.directory / f"{name}-operations.log" for name in targets}
     for name, target in targets.items():
         with files[name].open("w") as file:
-            site.spawn(name, *site.on("client", site.tools / "rig", name, target, row.value_bytes), stdout=file)
+            site.spawn(name, *site.on("client", site.tools / "rig", name, target, row.value_bytes, row.kinds), stdout=file)
     # Idle regions hibernate after 10 s.
     time.sleep(15 if row.is_large else 6)
     await_that("all clients work",
@@ -181,7 +210,7 @@ def measure(tools: pathlib.Path, logs: pathlib.Path | None, number: int) -> tupl
             site.callback(shutil.copytree, directory, logs / str(number), dirs_exist_ok=True,
                           ignore=lambda _, names: [name for name in names if not name.endswith(".log")])
         site.start_network()
-        site.start_cluster(3000 * row.is_large, row.is_large, row.store_flags)
+        site.start_cluster(3000 * row.is_large, row.is_large, row.store_flags, row.is_uneven)
         row.prepare(site)
         files = start_clients(site, row)
         start = time.time()

@@ -1,10 +1,10 @@
 // The network and the clients of failures.py.
 //
 //	rig network HOSTS
-//	rig sdk|client-go|etcd ADDRESSES VALUE_BYTES
+//	rig sdk|client-go|etcd ADDRESSES VALUE_BYTES KINDS
 //	rig etcd-leader ADDRESSES NAME
 //
-// A client starts a get, a put and a transaction each second in each of twelve ranges, whether or not earlier ones have ended.
+// KINDS is get,put,txn or a part of that. A client starts three operations a second in each of twelve ranges, whether or not earlier ones have ended.
 // It prints "SERIES START" before an operation, and "SERIES START END" if that succeeds.
 package main
 
@@ -32,8 +32,6 @@ import (
 )
 
 const ranges = 12
-
-var kinds = []string{"get", "put", "txn"}
 
 // Only a transaction uses the other key.
 type client func(ctx context.Context, kind, key, other, value string) error
@@ -123,7 +121,7 @@ func moveEtcdLeader(addresses []string, name string) {
 	os.Exit(1)
 }
 
-func runLoad(name string, c client, value string) {
+func runLoad(name string, c client, value string, kinds []string) {
 	const perSecond, seconds = 3 * ranges, 600
 	ticks := time.Tick(time.Second / perSecond)
 	for n := range perSecond * seconds {
@@ -131,7 +129,7 @@ func runLoad(name string, c client, value string) {
 		go func() {
 			ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 			defer cancel()
-			kind, where := kinds[n%3], n/3%ranges
+			kind, where := kinds[n%len(kinds)], n/3%ranges
 			key := func(where int) string { return fmt.Sprintf("k%02d-%s-%d", where%ranges, name, n) }
 			head := fmt.Sprintf("%s%d %d", kind, where, time.Now().UnixMicro())
 			fmt.Println(head)
@@ -155,6 +153,6 @@ func main() {
 		// Compression between zones must not turn large packets into small ones.
 		value := make([]byte, must(strconv.Atoi(os.Args[3]))*3/4)
 		rand.Read(value)
-		runLoad(command, connect(addresses), base64.StdEncoding.EncodeToString(value))
+		runLoad(command, connect(addresses), base64.StdEncoding.EncodeToString(value), strings.Split(os.Args[4], ","))
 	}
 }

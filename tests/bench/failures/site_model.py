@@ -14,7 +14,9 @@ from harness import PROGRAMS, await_that  # noqa: E402
 from harness.server import start_child  # noqa: E402
 
 MEMBERS, STORES = ["p1", "p2", "p3"], ["s1", "s2", "s3"]
-HOSTS = [*MEMBERS, *STORES, "client"]
+# It makes the first zone uneven.
+FOURTH = "s4"
+HOSTS = [*MEMBERS, *STORES, FOURTH, "client"]
 RANGES = 12
 
 
@@ -36,6 +38,8 @@ class Site(contextlib.ExitStack):
         self.spaces: dict[str, int] = {}
         self.servers: dict[str, subprocess.Popen[Any]] = {}
         self.etcd: dict[str, subprocess.Popen[Any]] = {}
+        self.stores: list[str] = []
+        self.flags: dict[str, list[str]] = {}
         # These copy the servers' standard error to files.
         self.collectors: dict[str, subprocess.Popen[Any]] = {}
 
@@ -83,27 +87,34 @@ class Site(contextlib.ExitStack):
         self.collectors[name] = self.spawn(name, "cat", stdin=subprocess.PIPE)
         return self.spawn(name, *self.on(host, *command), "--data-dir", self.directory / name, stderr=self.collectors[name].stdin)
 
-    def start_cluster(self, regions: int = 0, tls: bool = False, store_flags: Iterable[str] = ()) -> None:
+    def start_server(self, name: str, host: str) -> None:
+        program = PROGRAMS / ("flotilla-pd" if name in MEMBERS else "flotilla-store")
+        self.servers[name] = self._serve(name, host, program, f"--listen={address(host)}",
+                                         f"--status-address={address(host, 2001)}", "--storage.reserve=0", *self.flags[name])
+
+    def start_cluster(self, regions: int = 0, tls: bool = False, store_flags: Iterable[str] = (), is_uneven: bool = False) -> None:
         """PD's leader is p1, and the stores lead equal shares."""
         certs = self.directory / "certs"
         if tls:
             self.do("cert", "--dir", certs, *(f"--host={ip(host)}" for host in HOSTS))
-        for host in MEMBERS + STORES:
+        self.stores = STORES + [FOURTH] * is_uneven
+        for host in MEMBERS + self.stores:
             kind = "pd" if host in MEMBERS else "store"
             founders = ",".join(f"{one}={address(one)}" for one in MEMBERS)
             flags = ([f"--name={host}", f"--initial-cluster={founders}"] if kind == "pd" else
-                     [f"--pd={self.environment['FLOTILLA_PD']}", f"--labels=zone=z{host[1]}", *store_flags])
+                     [f"--pd={self.environment['FLOTILLA_PD']}",
+                      f"--labels=zone=z{1 if host == FOURTH else host[1]}", *store_flags])
             files = {"ca": "ca", "cert": kind, "key": f"{kind}-key"}
             flags += [f"--security.{name}={certs}/{file}.pem" for name, file in files.items()] if tls else ["--insecure"]
-            self.servers[host] = self._serve(host, host, PROGRAMS / f"flotilla-{kind}", f"--listen={address(host)}",
-                                             f"--status-address={address(host, 2001)}", "--storage.reserve=0", *flags)
+            self.flags[host] = flags
+            self.start_server(host, host)
         if tls:
             self.environment |= {"FLOTILLA_CA": f"{certs}/ca.pem", "FLOTILLA_CERT": f"{certs}/admin.pem",
                                  "FLOTILLA_KEY": f"{certs}/admin-key.pem"}
         self._await_health(0)
         for mode in [], ["--transactional"]:
             self.do(*mode, "region", "split", *(f"k{i:02}" for i in range(RANGES)))
-        self._await_health(2 * RANGES // 3 - 1)
+        self._await_health(2 * RANGES // len(self.stores) - 1 - is_uneven)
         # The load leaves these regions idle.
         for i in range(RANGES if regions else 0):
             self.do("region", "split", *(f"k{i:02}z{n:04}" for n in range(regions // RANGES)))
@@ -112,7 +123,7 @@ class Site(contextlib.ExitStack):
 
     def _await_health(self, leaders: int) -> None:
         await_that(self.status, lambda: (status := self.status()).get("healthy") and
-                   sum(store["leaders"] >= leaders for store in status["stores"]) == len(STORES), 300)
+                   sum(store["leaders"] >= leaders for store in status["stores"]) == len(self.stores), 300)
 
     def start_etcd(self, hosts: list[str]) -> None:
         """The first host leads."""
@@ -130,12 +141,12 @@ class Site(contextlib.ExitStack):
             if host in servers:
                 servers[host].send_signal(number)
 
-    def hold(self, host: str, threads: str, calls: str, seconds: float) -> None:
+    def hold(self, host: str, threads: str, calls: str, seconds: float) -> subprocess.Popen[Any]:
         """Delays system calls of the threads whose names begin so. Delays of the log also hit etcd's syncs."""
         tasks = [f"-p{task.name}" for task in pathlib.Path(f"/proc/{self.servers[host].pid}/task").iterdir()
                  if (task / "comm").read_text().startswith(threads)]
         assert tasks, f"no thread is called {threads}"
         strace = ["strace", "-o/dev/null", f"--trace={calls}", f"--inject={calls}:delay_enter={seconds}s"]
-        self.spawn("strace", *strace, *tasks)
         if threads == "log-writer" and host in self.etcd:
             self.spawn("strace", *strace, "-f", f"-p{self.etcd[host].pid}")
+        return self.spawn("strace", *strace, *tasks)
