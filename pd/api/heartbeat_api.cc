@@ -116,7 +116,10 @@ absl::Status HeartbeatApi::OnHeartbeat(const pdpb::RegionHeartbeatRequest& reque
     return absl::OkStatus();
   }
   accepted_.Increment();
-  for (const RegionId removed : update->removed) state->operators.OnRegionGone(removed, *region);
+  for (const RegionId removed : update->removed) {
+    state->operators.OnRegionGone(removed, *region);
+    state->checks.Forget(removed);
+  }
   if (update->must_save) Save(state, region->meta, update->to_delete);
   state->coordinator->Push(*region);
   return absl::OkStatus();

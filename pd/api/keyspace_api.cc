@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "common/base/bytes.h"
 #include "common/base/history_keyspace.h"
+#include "common/base/release.h"
 #include "common/base/status_macros.h"
 #include "pd/api/audit.h"
 #include "pd/api/history_api.h"
@@ -177,6 +178,8 @@ void KeyspaceApi::DeleteKeyspace(const keyspace::v1::DeleteKeyspaceRequest& requ
   meta::v1::Command command;
   command.mutable_delete_keyspace()->set_id((*keyspace)->id());
   command.mutable_delete_keyspace()->set_remembers_name(true);
+  command.mutable_delete_keyspace()->set_compacts_records(state->version.load() >=
+                                                          kNewestClusterVersion);
   *command.mutable_audit() =
       AuditNote(request.header(), "delete", absl::StrCat("keyspace ", request.name()))
           .Add("keyspace", absl::StrCat(request.name(), " with id ", (*keyspace)->id()), "")

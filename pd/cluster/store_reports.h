@@ -76,6 +76,10 @@ class CheckLog {
     MutexLock lock(mutex_);
     entries_[region] = entry;
   }
+  void Forget(RegionId region) {
+    MutexLock lock(mutex_);
+    entries_.erase(region);
+  }
   Entries All() const {
     MutexLock lock(mutex_);
     return entries_;

@@ -3,6 +3,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "common/base/coding.h"
@@ -19,9 +20,13 @@ namespace {
 
 using keyspace::v1::DeletedKeyspaces;
 
+// A name is remembered for so long, so that no recent timestamp is refused for another name's sake.
+constexpr int64_t kShortestNameMemoryMs = 600'000;
+// Stores may still serve a keyspace for a moment after its deletion.
+constexpr int64_t kDeletionDelayMs = 60'000;
+
 // Ranges stay in order and apart from each other.
 void AddDeleted(uint32_t id, DeletedKeyspaces& deleted) {
-  deleted.set_version(deleted.version() + 1);
   DeletedKeyspaces::Range* const added = deleted.add_ranges();
   added->set_first(id);
   added->set_last(id);
@@ -74,9 +79,11 @@ MetaCommands::ResultOr MetaCommands::Do(const meta::v1::CreateKeyspace& command)
       AddKeyspace(command.has_history() ? id | kHistoryBit : id, command.name());
   *keyspace.mutable_config() = command.config();
   Put(KeyspaceKey(keyspace.id()), keyspace);
-  if (auto succession = MustRead(reader_->Succession(command.name()))) {
-    succession->set_since_ms(now_ms_);
-    Put(std::string(kSuccessionPrefix) + command.name(), *succession);
+  keyspace::v1::Succession succession;
+  const bool had_holder = MustRead(reader_->Succession(command.name())).has_value();
+  succession.set_since_ms(had_holder ? now_ms_ : std::min(now_ms_, cluster.forgotten_names_ms()));
+  if (had_holder || succession.since_ms() != 0) {
+    Put(std::string(kSuccessionPrefix) + command.name(), succession);
   }
   RightsEditor(reader_, batch_, now_ms_).OnKeyspaceCreated();
   meta::v1::Result result;
@@ -147,6 +154,29 @@ MetaCommands::ResultOr MetaCommands::Do(const usage::v1::Quota& change) {
   return meta::v1::Result();
 }
 
+// Each keyspace that is created later counts as the successor of the forgotten ones.
+void MetaCommands::ForgetOldNames() {
+  std::vector<std::pair<int64_t, std::string>> vacant;
+  for (auto& [key, succession] : MustRead(reader_->Successions())) {
+    if (succession.since_ms() != 0) continue;
+    if (succession.vacant_since_ms() == 0) {
+      succession.set_vacant_since_ms(now_ms_);
+      Put(key, succession);
+    }
+    vacant.emplace_back(succession.vacant_since_ms(), key);
+  }
+  std::ranges::sort(vacant);
+  meta::v1::ClusterMeta cluster = Cluster();
+  for (size_t i = 0; i + kRememberedNames <= vacant.size(); ++i) {
+    const auto& [since_ms, key] = vacant[i];
+    if (since_ms > now_ms_ - kShortestNameMemoryMs) break;
+    batch_->Delete(kMeta, key);
+    cluster.set_forgotten_names_ms(
+        std::max(cluster.forgotten_names_ms(), since_ms + kDeletionDelayMs));
+  }
+  Put(kClusterKey, cluster);
+}
+
 MetaCommands::ResultOr MetaCommands::Do(const meta::v1::DeleteKeyspace& command) {
   std::optional<keyspacepb::KeyspaceMeta> keyspace = MustRead(reader_->Keyspace(command.id()));
   if (!keyspace.has_value()) {
@@ -158,11 +188,17 @@ MetaCommands::ResultOr MetaCommands::Do(const meta::v1::DeleteKeyspace& command)
   batch_->Delete(engine::ColumnFamily::kMeta, KeyspaceKey(command.id()));
   batch_->Delete(engine::ColumnFamily::kMeta, KeyspaceNameKey(keyspace->name()));
   batch_->Delete(engine::ColumnFamily::kMeta, QuotaKey(command.id()));
-  if (command.remembers_name()) {
-    Put(std::string(kSuccessionPrefix) + keyspace->name(), keyspace::v1::Succession());
-  }
   DeletedKeyspaces deleted = MustRead(reader_->DeletedKeyspaces());
+  deleted.set_version(deleted.version() + 1);
   AddDeleted(command.id(), deleted);
+  keyspace::v1::Succession vacancy;
+  if (command.compacts_records()) {
+    // No keyspace gets the other id of this number, which would stay as a gap between two ranges.
+    AddDeleted(command.id() ^ kHistoryBit, deleted);
+    ForgetOldNames();
+    vacancy.set_vacant_since_ms(now_ms_);
+  }
+  if (command.remembers_name()) Put(std::string(kSuccessionPrefix) + keyspace->name(), vacancy);
   Put(kDeletedKeyspacesKey, deleted);
   RightsEditor(reader_, batch_, now_ms_).OnKeyspaceDeleted(keyspace->name());
   meta::v1::Result result;

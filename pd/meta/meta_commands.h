@@ -20,6 +20,8 @@
 namespace flotilla::pd {
 
 inline constexpr size_t kMaxStores = 16'384;
+// Of the names of deleted keyspaces, all but so many are forgotten after ten minutes.
+inline constexpr size_t kRememberedNames = 256;
 inline constexpr size_t kMaxRegionLabelRules = 1000;
 // What the audit log keeps: so many changes, and so much of each other trail.
 inline constexpr uint64_t kMaxAuditEntries = 5000;
@@ -115,6 +117,7 @@ class MetaCommands {
   // Writes what the store registers, unless its address is another one's, it was removed or its
   // release is too old. `is_ours`: see CheckStoreRelease.
   absl::Status Register(metapb::Store store, bool is_ours, bool takes_address = false);
+  void ForgetOldNames();
 
   void Put(std::string_view key, const google::protobuf::MessageLite& message);
   meta::v1::ClusterMeta Cluster() const;

@@ -191,6 +191,17 @@ absl::StatusOr<keyspace::v1::DeletedKeyspaces> MetaReader::DeletedKeyspaces() co
   return std::move(deleted).value_or(keyspace::v1::DeletedKeyspaces());
 }
 
+absl::StatusOr<std::vector<std::pair<std::string, keyspace::v1::Succession>>>
+MetaReader::Successions() const {
+  ASSIGN_OR_RETURN(const meta::v1::Snapshot stored, Dump(PrefixRange(kSuccessionPrefix)));
+  std::vector<std::pair<std::string, keyspace::v1::Succession>> all;
+  for (const auto& pair : stored.pairs()) {
+    auto& [key, succession] = all.emplace_back(pair.key(), keyspace::v1::Succession());
+    if (!succession.ParseFromString(pair.value())) return Unreadable(key);
+  }
+  return all;
+}
+
 absl::StatusOr<std::optional<keyspace::v1::Succession>> MetaReader::Succession(
     std::string_view name) const {
   return Load<keyspace::v1::Succession>(std::string(kSuccessionPrefix).append(name));

@@ -80,6 +80,8 @@ class MetaReader {
   absl::StatusOr<keyspace::v1::DeletedKeyspaces> DeletedKeyspaces() const;
   // None: no deleted keyspace had this name.
   absl::StatusOr<std::optional<keyspace::v1::Succession>> Succession(std::string_view name) const;
+  // With their keys.
+  absl::StatusOr<std::vector<std::pair<std::string, keyspace::v1::Succession>>> Successions() const;
   absl::StatusOr<backup::v1::Jobs> BackupJobs() const;
   absl::StatusOr<meta::v1::GcState> Gc() const;
   absl::StatusOr<std::optional<meta::v1::GcBarrier>> Barrier(std::string_view id) const;

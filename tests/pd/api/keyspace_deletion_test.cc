@@ -2,8 +2,10 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "common/base/history_keyspace.h"
 #include "pd/api/keyspace_api.h"
 #include "pd/keyspace/keyspace_rules.h"
+#include "pd/meta/meta_commands.h"
 #include "pd/schedule/checker/checker.h"
 #include "tests/pd/leader_fixture.h"
 
@@ -20,9 +22,10 @@ class KeyspaceDeletionTest : public LeaderFixture {
     Bootstrap();
     for (uint64_t id = 1; id <= 3; ++id) AddStore(id);
   }
-  uint32_t Create(const std::string& name) {
+  uint32_t Create(const std::string& name, bool has_history = false) {
     keyspace::v1::CreateKeyspaceRequest request;
     request.set_name(name);
+    if (has_history) (*request.mutable_config())[kHistoryEntry] = "true";
     const auto response = Call(keyspaces_, &KeyspaceApi::CreateKeyspace, request);
     EXPECT_FALSE(response.header().has_error()) << response.header().error().message();
     return response.keyspace().id();
@@ -31,6 +34,12 @@ class KeyspaceDeletionTest : public LeaderFixture {
     keyspace::v1::DeleteKeyspaceRequest request;
     request.set_name(name);
     return Call(keyspaces_, &KeyspaceApi::DeleteKeyspace, request);
+  }
+  // The keyspace refuses to be read as of an earlier time.
+  int64_t SinceMs(uint32_t id) {
+    keyspace::v1::GetSuccessionRequest request;
+    request.set_id(id);
+    return Call(keyspaces_, &KeyspaceApi::GetSuccession, request).since_ms();
   }
   registry::v1::SyncResponse Sync(uint64_t store, uint64_t refused, uint64_t purged) {
     registry::v1::SyncRequest request;
@@ -94,14 +103,35 @@ TEST_F(KeyspaceDeletionTest, StoresHearOfItUntilTheyHaveRemovedItsKeys) {
   for (const char* name : {"b", "d", "a"}) Delete(name);
   const auto deleted = Sync(1, 0, 0).deleted();
   EXPECT_EQ(deleted.version(), 3u);
-  ASSERT_EQ(deleted.ranges_size(), 2) << deleted.ShortDebugString();
+  ASSERT_EQ(deleted.ranges_size(), 4) << deleted.ShortDebugString();
   EXPECT_EQ(deleted.ranges(0).first(), first);
   EXPECT_EQ(deleted.ranges(0).last(), second);
   EXPECT_EQ(deleted.ranges(1).first(), fourth);
+  EXPECT_EQ(deleted.ranges(2).first(), first | kHistoryBit);
+  EXPECT_EQ(deleted.ranges(2).last(), second | kHistoryBit);
+  EXPECT_EQ(deleted.ranges(3).first(), fourth | kHistoryBit);
   EXPECT_THAT(Waiting(3), ElementsAre(1, 2, 3));
   for (uint64_t store = 1; store <= 3; ++store) EXPECT_FALSE(Sync(store, 3, 3).has_deleted());
   EXPECT_THAT(Waiting(3), IsEmpty());
   EXPECT_THAT(Waiting(4), ElementsAre(1, 2, 3));
+}
+
+TEST_F(KeyspaceDeletionTest, TheRecordsOfDeletedKeyspacesDoNotGrowWithTheirNumber) {
+  const int64_t began_ms = clock_.WallMillis();
+  for (size_t i = 0; i < kRememberedNames + 50; ++i) {
+    const std::string name = "old" + std::to_string(i);
+    ASSERT_EQ(HasHistoryBit(Create(name, /*has_history=*/i % 2 == 1)), i % 2 == 1);
+    ASSERT_FALSE(Delete(name).header().has_error());
+  }
+  EXPECT_EQ(Sync(1, 0, 0).deleted().ranges_size(), 2);
+  EXPECT_EQ(SinceMs(Create("first")), 0) << "no recent name is forgotten";
+  clock_.Advance(std::chrono::hours(1));
+  ASSERT_FALSE(Delete("first").header().has_error());
+  EXPECT_EQ(store_.reader().Successions().value().size(), kRememberedNames);
+  // The name may have been used before, but not within the last minutes.
+  EXPECT_THAT(SinceMs(Create("old0")),
+              ::testing::AllOf(::testing::Gt(began_ms), ::testing::Le(began_ms + 60'000)));
+  EXPECT_EQ(SinceMs(Create("first")), clock_.WallMillis());
 }
 
 TEST_F(KeyspaceDeletionTest, ItsRegionsAreMergedAtOnceButNotOverItsNeighboursBorders) {

@@ -217,6 +217,13 @@ TEST_F(CheckReportTest, WhoIsNoMemberAnyMoreDoesNotDiffer) {
   EXPECT_EQ(Checks()[0].differing_size(), 0);
 }
 
+TEST_F(CheckReportTest, TheCheckOfAMergedRegionIsForgotten) {
+  ReportCheck(Comparison::EQUAL);
+  ASSERT_EQ(leadership_.Current()->checks.All().size(), 1u);
+  Report(*MakeRegion(77, "", "", {1, 2, 3}, /*version=*/9));
+  EXPECT_TRUE(leadership_.Current()->checks.All().empty());
+}
+
 TEST_F(CheckReportTest, ARebuildTrustsNobodyWhoDiffers) {
   ReportCheck(Comparison::DIFFERS, {1});
   repair::v1::RebuildReplicaRequest request;
