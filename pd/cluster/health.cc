@@ -160,11 +160,13 @@ std::map<uint64_t, Ailment> FindOutliers(const std::map<uint64_t, const Symptoms
   return outliers;
 }
 
-std::optional<Ailment> FindVerySlowDisk(const Symptoms& symptoms) {
-  if (const uint64_t stall_ms = symptoms.log_stall_ms(); stall_ms >= kFailureMs) {
-    const Measure& log = kMeasures[0];
-    return Ailment{log.cause,
-                   fmt::format(fmt::runtime(log.text), static_cast<double>(stall_ms) / 1000),
+std::optional<Ailment> FindGraveAilment(const Symptoms& symptoms) {
+  for (const Measure& measure : kMeasures) {
+    const uint64_t stall_ms = (symptoms.*measure.own)();
+    // The other measures depend on the server's peers too.
+    if (measure.usual != &Symptoms::recent_stall_ms || stall_ms < kFailureMs) continue;
+    return Ailment{measure.cause,
+                   fmt::format(fmt::runtime(measure.text), static_cast<double>(stall_ms) / 1000),
                    /*is_failure=*/true};
   }
   const uint64_t sync_ms = std::max(symptoms.sync_us() / 1000, symptoms.log_stall_ms());
@@ -216,7 +218,7 @@ void HealthJudge::Judge(StoreMap& stores, env::Instant now, std::vector<HealthFi
     record.ailing_at = record.troubled_at = now;
   }
   MarkOutliers(stores, now, findings);
-  FindVerySlowDisks(stores, now, findings);
+  FindGraveAilments(stores, now, findings);
   FindBadLinks(stores, now, findings);
   MarkFailures(findings, stores);
   report_.Clear();
@@ -287,14 +289,15 @@ void HealthJudge::MarkOutliers(StoreMap& stores, env::Instant now,
   }
 }
 
-void HealthJudge::FindVerySlowDisks(const StoreMap& stores, env::Instant now,
+void HealthJudge::FindGraveAilments(const StoreMap& stores, env::Instant now,
                                     std::vector<HealthFinding>& findings) {
   for (const auto& [id, record] : records_) {
     const StoreInfo& store = stores.at(id);
-    const bool is_named = store.is_outlier && record.ailing_at == now;
-    if (is_named || store.IsUnreachable(now)) continue;
-    const auto ailment = FindVerySlowDisk(record.health.symptoms());
-    if (ailment.has_value() && slowness_.Counts(*ailment, now, id.value(), id.value()))
+    const auto ailment = FindGraveAilment(record.health.symptoms());
+    if (!ailment.has_value() || store.IsUnreachable(now)) continue;
+    const bool is_named = store.is_outlier && record.ailing_at == now &&
+                          (record.ailment.is_failure || !ailment->is_failure);
+    if (!is_named && slowness_.Counts(*ailment, now, id.value(), id.value()))
       findings.push_back(FindingOf(store, *ailment));
   }
 }
@@ -310,9 +313,11 @@ void HealthJudge::FindBadLinks(const StoreMap& stores, env::Instant now,
                 "does not reach PD's leader; other stores reach it, so it is not replaced", true}));
   }
   // A store that is at fault itself is named once, and not with each of its links.
-  const auto is_sound = [&](StoreId id) {
-    return records_.contains(id) && records_.at(id).ailing_at != now &&
-           !stores.at(id).IsUnreachable(now);
+  // Slowness explains no link that has failed, though.
+  const auto is_sound = [&](StoreId id, bool may_be_slow = false) {
+    const auto record = records_.find(id);
+    return record != records_.end() && !stores.at(id).IsUnreachable(now) &&
+           (record->second.ailing_at != now || (may_be_slow && record->second.ailment.is_slowness));
   };
   for (const auto& [id, record] : records_) {
     if (is_sound(id) && !record.health.pd_proxy().empty()) {
@@ -322,14 +327,17 @@ void HealthJudge::FindBadLinks(const StoreMap& stores, env::Instant now,
     }
     for (const liveness::v1::Link& there : record.health.links()) {
       const StoreId other(there.to());
-      if (other <= id || !is_sound(id) || !is_sound(other)) continue;
+      if (other <= id || !is_sound(id, /*may_be_slow=*/true) ||
+          !is_sound(other, /*may_be_slow=*/true))
+        continue;
       const liveness::v1::ServerHealth& theirs = records_.at(other).health;
       const uint64_t usual =
           std::max(record.health.symptoms().delay_ms(), theirs.symptoms().delay_ms());
       for (const liveness::v1::Link& back : theirs.links()) {
         if (back.to() != id.value()) continue;
         const auto ailment = AilmentOfLink(there, back, usual);
-        if (!ailment.has_value() || !slowness_.Counts(*ailment, now, id.value(), other.value()))
+        if (!ailment.has_value() || (ailment->is_slowness && !(is_sound(id) && is_sound(other))) ||
+            !slowness_.Counts(*ailment, now, id.value(), other.value()))
           continue;
         findings.emplace_back(FindingOf(stores.at(id), *ailment)).set_other_store_id(other.value());
       }

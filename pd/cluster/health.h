@@ -31,9 +31,9 @@ struct Ailment {
 std::map<uint64_t, Ailment> FindOutliers(
     const std::map<uint64_t, const liveness::v1::Symptoms*>& servers);
 
-// A disk that is too slow whatever those of its peers do. This alone makes no outlier, because the
-// leaders may be no better off elsewhere.
-std::optional<Ailment> FindVerySlowDisk(const liveness::v1::Symptoms& symptoms);
+// A thread that has stalled, or a disk that is too slow, whatever the server's peers do. This alone
+// makes no outlier, because the leaders may be no better off elsewhere.
+std::optional<Ailment> FindGraveAilment(const liveness::v1::Symptoms& symptoms);
 
 // When all disks or links slow down, one of them shows it first. So slowness counts only once it
 // has stood out for a few seconds. Not thread-safe.
@@ -84,7 +84,7 @@ class HealthJudge {
 
   std::map<uint64_t, Ailment> FindAilments(const StoreMap& stores, env::Instant now);
   void MarkOutliers(StoreMap& stores, env::Instant now, std::vector<HealthFinding>& findings);
-  void FindVerySlowDisks(const StoreMap& stores, env::Instant now,
+  void FindGraveAilments(const StoreMap& stores, env::Instant now,
                          std::vector<HealthFinding>& findings);
   void FindBadLinks(const StoreMap& stores, env::Instant now, std::vector<HealthFinding>& findings);
 

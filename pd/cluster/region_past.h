@@ -37,7 +37,7 @@ inline constexpr Flow kBusy{.bytes = 1 << 20, .keys = 1000, .cpu_percent = 5};
 inline constexpr int kHotReports = 3;
 
 struct RegionPast {
-  // As far as this leadership knows.
+  // When its range or its version last changed, as far as this leadership knows.
   env::Instant range_since;
   Flow flow;
   // Counts up with busy reports and down with others, from 0 to 2 * kHotReports.

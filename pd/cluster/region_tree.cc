@@ -85,6 +85,10 @@ absl::StatusOr<RegionTree::PutOutcome> RegionTree::Put(RegionPtr region, env::In
     const RegionPast before = Erase(origin);
     const bool same_range = origin->start() == region->start() && origin->end() == region->end();
     if (same_range) past = before;
+    // A merge that was cancelled has stopped the region, so the next attempt must wait.
+    if (origin->meta.region_epoch().version() != region->meta.region_epoch().version()) {
+      past.range_since = now;
+    }
   }
   past.OnReport(*region);
   for (const RegionPtr& other : overlaps) {

@@ -99,6 +99,9 @@ struct StoreInfo {
   // The health report has a failure of the store itself, or of its links to these stores.
   bool has_failed = false;
   std::vector<StoreId> broken_links;
+  bool FailsLeaderOn(StoreId leader) const {
+    return has_failed || std::ranges::count(broken_links, leader) > 0;
+  }
   // When another store last reached it while PD missed its pings.
   std::optional<env::Instant> reached_by_peer;
 

@@ -207,10 +207,10 @@ std::vector<HealthFinding> Replica::JudgeMembers() {
     findings.push_back(ailment.Of("PD member " + member->name, member->address));
   }
   for (const auto& [id, symptoms] : servers) {
-    const std::optional<Ailment> disk = FindVerySlowDisk(*symptoms);
-    if (!disk.has_value() || !slowness_.Counts(*disk, now, id, id)) continue;
+    const std::optional<Ailment> grave = FindGraveAilment(*symptoms);
+    if (!grave.has_value() || !slowness_.Counts(*grave, now, id, id)) continue;
     if (const std::optional<Member> member = members_.Find(PeerId(id)))
-      findings.push_back(disk->Of("PD member " + member->name, member->address));
+      findings.push_back(grave->Of("PD member " + member->name, member->address));
   }
   if (!outliers.contains(self) || servers.empty() || now < next_hand_over_) return findings;
   next_hand_over_ = now + kHandOverInterval;

@@ -19,6 +19,10 @@ absl::Status CheckServes(const ScheduleView& view, StoreId id) {
   if (store == nullptr) {
     return absl::NotFoundError(absl::StrCat("store ", id.value(), " does not exist"));
   }
+  if (store->has_failed) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("store ", id.value(), " fails; see `flotilla status`"));
+  }
   if (store->IsServing(view.now())) return absl::OkStatus();
   return absl::FailedPreconditionError(absl::StrCat("store ", id.value(), " is not in service"));
 }

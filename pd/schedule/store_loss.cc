@@ -58,7 +58,8 @@ absl::Status CheckRoom(const ScheduleView& view, StoreId store, const OtherStore
 bool IsSound(const ClusterView& view, const RegionInfo& region, const metapb::Peer& peer) {
   const auto store = view.stores.find(StoreId(peer.store_id()));
   return store != view.stores.end() && store->second.IsAlive(view.now) &&
-         !region.IsDown(PeerId(peer.id())) && !region.IsPending(PeerId(peer.id()));
+         !store->second.FailsLeaderOn(region.leader_store()) && !region.IsDown(PeerId(peer.id())) &&
+         !region.IsPending(PeerId(peer.id()));
 }
 
 bool HasMajorityWithout(const ClusterView& view, const RegionInfo& region,

@@ -16,7 +16,8 @@ namespace flotilla::pd {
 
 // Checks whether a store may be declared lost, and when that is complete.
 
-// On a store that is alive, neither down nor catching up, as the region's leader last reported?
+// Its store is alive and has no failure in the health report, and the region's leader reports it
+// neither as down nor as catching up.
 bool IsSound(const ClusterView& view, const RegionInfo& region, const metapb::Peer& peer);
 
 // Returns whether the sound voters, without those for which `is_out` is true, are a majority.

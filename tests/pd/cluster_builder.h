@@ -82,6 +82,16 @@ class ClusterBuilder {
     EXPECT_TRUE(cluster.OnStoreHeartbeat(stats).ok());
   }
 
+  // The health report then has that failure.
+  void HangDisk(uint64_t store) {
+    liveness::v1::PingRequest ping;
+    ping.set_store_id(store);
+    ping.mutable_health()->mutable_symptoms()->set_log_stall_ms(10'000);
+    cluster.OnSymptoms(ping);
+    cluster.OnPing(StoreId(store));
+    cluster.JudgeHealth({});
+  }
+
   void Put(const RegionPtr& region) {
     const auto update = cluster.PutRegion(region);
     EXPECT_TRUE(update.ok()) << update.status();

@@ -161,8 +161,8 @@ int TroubleOf(const ScheduleView& view, const RegionInfo& region, const metapb::
 
 bool FailsRegion(const ScheduleView& view, const RegionInfo& region, StoreId id) {
   const StoreInfo* const store = view.Store(id);
-  return store != nullptr && (store->has_failed || store->IsUnreachable(view.now()) ||
-                              std::ranges::count(store->broken_links, region.leader_store()) > 0);
+  return store != nullptr &&
+         (store->IsUnreachable(view.now()) || store->FailsLeaderOn(region.leader_store()));
 }
 
 std::string Refusals::ToString() const {

@@ -200,6 +200,27 @@ TEST_F(HealthTest, ALinkIsNamedOnceIfBothEndsComplain) {
   EXPECT_THAT(Outliers(), IsEmpty());
 }
 
+TEST_F(HealthTest, ASlowStoreDoesNotHideItsCutLink) {
+  AddStores(3);
+  Of(1).set_sync_us(30'000);
+  for (const uint64_t id : {1, 2}) {
+    liveness::v1::Link& link = *pings_[id].mutable_health()->add_links();
+    link.set_to(3 - id);
+    link.set_silent_ms(4000);
+  }
+  Pass(SlownessFilter::kSeconds + 1);
+  EXPECT_THAT(Findings(), ElementsAre("store 1 link_cut", "store 1 slow_disk"));
+}
+
+TEST_F(HealthTest, AStalledThreadIsAFailureBesideAnyOther) {
+  AddStores(4);
+  Of(1).set_log_stall_ms(5000);
+  Of(2).set_apply_stall_ms(5000);
+  for (const uint64_t id : {1, 2}) Of(id).set_recent_stall_ms(5000);
+  Pass(1);
+  EXPECT_THAT(Findings(), ElementsAre("store 1 log_stalled", "store 2 apply_stalled"));
+}
+
 TEST_F(HealthTest, TheReportIsBoundedAndBeginsWithFailures) {
   AddStores(500);
   for (uint64_t id = 1; id < 100; ++id) Of(id).set_delay_ms(300);

@@ -36,6 +36,24 @@ class OperatorBuilderTest : public ::testing::Test {
   ClusterBuilder built_{8};
 };
 
+// The regions are idle, so their leaders report nothing wrong.
+TEST_F(OperatorBuilderTest, NoMergeOrRemovalReliesOnAStoreWithAFailure) {
+  const auto region = MakeRegion(1, "", "m", {1, 2, 3});
+  const auto neighbour = MakeRegion(2, "m", "", {1, 2, 3});
+  const auto merge = [&] {
+    absl::Status status;
+    built_.Look([&](const ScheduleView& view) {
+      status = PlanMerge(view, *region, *neighbour, "").status();
+    });
+    return status;
+  };
+  ASSERT_EQ(merge(), absl::OkStatus());
+  built_.HangDisk(2);
+  EXPECT_THAT(std::string(merge().message()), HasSubstr("store 2, which fails"));
+  EXPECT_FALSE(Plan(*region, Voters({1, 2})).ok());
+  EXPECT_TRUE(Plan(*region, Voters({1, 3, 4})).ok());
+}
+
 TEST_F(OperatorBuilderTest, VotersChangePlacesAllAtOnce) {
   const auto region = MakeRegion(1, "", "", {1, 2, 3});
   EXPECT_THAT(Texts(*region, Voters({1, 2, 3})), ElementsAre());

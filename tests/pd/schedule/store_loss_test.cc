@@ -67,6 +67,13 @@ TEST_F(StoreLossTest, NoRegionLosesItsMajority) {
   EXPECT_TRUE(Check(3).ok()) << Check(3);
 }
 
+TEST_F(StoreLossTest, AReplicaOnAStoreWithAFailureDoesNotCount) {
+  built_.Put(MakeRegion(1, "", "", {1, 2, 3}));
+  OnlyTheseSpeak({1, 2});
+  built_.HangDisk(2);
+  EXPECT_THAT(std::string(Check(3).message()), HasSubstr("region 1 has no majority"));
+}
+
 TEST_F(StoreLossTest, AReplicaThatIsDownOrCatchingUpDoesNotCount) {
   const auto region = MakeRegion(1, "", "", {1, 2, 3});
   built_.Put(region);
