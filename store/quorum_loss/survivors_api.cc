@@ -10,6 +10,7 @@
 #include "common/base/log.h"
 #include "common/base/mutex.h"
 #include "store/operation/erase.h"
+#include "store/resolve/store_caller.h"
 
 namespace flotilla::store {
 namespace {
@@ -79,6 +80,9 @@ absl::Status SurvivorsApi::CheckCluster(uint64_t cluster_id) const {
 void SurvivorsApi::Survey(const proto::SurveyRequest& request, proto::SurveyResponse* response,
                           rpc::Done done) {
   if (absl::Status status = CheckCluster(request.cluster_id()); !status.ok()) {
+    return std::move(done)(std::move(status));
+  }
+  if (absl::Status status = CheckAddressee(request.to_store_id(), parts_.store_id); !status.ok()) {
     return std::move(done)(std::move(status));
   }
   std::map<std::string, RegionViewPtr> views;

@@ -49,17 +49,16 @@ class StoreCaller {
     if constexpr (requires { request.to_store_id(); }) request.set_to_store_id(store_id.value());
     Call(store_id, method, std::make_unique<Request>(std::move(request)),
          std::make_unique<Response>(), timeout,
-         [caller = this, store_id, done = std::move(done)](absl::Status status,
-                                                           MessagePtr message) mutable {
+         [this, store_id, done = std::move(done)](absl::Status status, MessagePtr message) mutable {
            if (!status.ok()) return std::move(done)(std::move(status));
            auto& response = static_cast<Response&>(*message);
+           const errorpb::Error* error = nullptr;
            if constexpr (requires { response.region_error(); }) {
-             if (response.has_region_error()) {
-               if (response.region_error().has_store_not_match()) caller->OnFailure(store_id);
-               return std::move(done)(errors::FromRegionError(response.region_error()));
-             }
+             if (response.has_region_error()) error = &response.region_error();
            }
-           std::move(done)(std::move(response));
+           if (error == nullptr) return std::move(done)(std::move(response));
+           if (error->has_store_not_match()) OnFailure(store_id);
+           std::move(done)(errors::FromRegionError(*error));
          });
   }
   // Fills in the request's context. A region error becomes the status.

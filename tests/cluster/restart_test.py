@@ -31,6 +31,19 @@ def await_ready(*servers: Server) -> None:
 
 
 class StoresTest(unittest.TestCase):
+    def test_an_address_names_the_store_that_has_taken_it(self):
+        cluster = self.enterContext(harness.Cluster(stores=3))
+        (_, silent), (mover_id, mover), _ = sorted(cluster.stores_by_id().items())
+        cluster.cli("store", "can-stop", mover_id, "--wait", "60s")
+        silent.kill()
+        mover.stop()
+        mover.command = [word.replace(mover.address, silent.address) for word in mover.command]
+        mover.launch()
+        await_that("it has moved", lambda: mover.check_alive() or any(
+            (store["id"], store["address"]) == (mover_id, silent.address) for store in cluster.cli("store", "list")["stores"]))
+        await_ready(mover)
+        self.assertIn("1 of 3 voters", str(cluster.cli("store", "can-stop", silent.address, code=NO)))
+
     def test_a_store_is_ready_once_the_next_one_can_stop(self):
         cluster = self.enterContext(harness.Cluster(stores=3))
         (first_id, first), (_, second), (third_id, third) = cluster.stores_by_id().items()

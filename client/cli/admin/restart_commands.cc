@@ -80,13 +80,17 @@ class StoreCanStopCommand final : public WaitingCheck {
     ASSIGN_OR_RETURN(const toolkit::ClusterState state, Observe(context, {.stopping = names_}));
     std::set<uint64_t> ids;
     for (const std::string& name : names_) {
-      const auto found = std::ranges::find_if(
-          state.stores, [&name](const auto& one) { return one.IsNamed(name); });
-      if (found == state.stores.end()) {
+      bool is_known = false;
+      // A silent store keeps the address that another one has taken.
+      for (const toolkit::StoreState& one : state.stores) {
+        if (!one.IsNamed(name)) continue;
+        is_known = true;
+        ids.insert(one.store.id());
+      }
+      if (!is_known) {
         return absl::NotFoundError(
             fmt::format("there is no store {}; see `flotilla store list`", name));
       }
-      ids.insert(found->store.id());
     }
     return CanStop(fmt::format("store{} {}", ids.size() == 1 ? "" : "s", fmt::join(ids, ", ")),
                    stores().Check(state, ids));

@@ -170,6 +170,7 @@ class Recovery {
     while (!ranges.empty()) {
       recovery::v1::SurveyRequest request;
       request.set_cluster_id(pd->cluster_id());
+      request.set_to_store_id(store.id);
       for (const KeyRange& range : ranges) {
         pdpb::KeyRange& one = *request.add_ranges();
         one.set_start_key(range.start);

@@ -78,6 +78,8 @@ class StoreNode {
   bool IsDamaged() const { return is_damaged_; }
   // It has another disk from now on; returns the one that it had. REQUIRES: it is down.
   std::unique_ptr<Disk> ExchangeDisk(std::unique_ptr<Disk> disk);
+  // Each gets the other's address. REQUIRES: both are down.
+  void SwapHosts(StoreNode& other) { host_.swap(other.host_); }
   // The release that it reports from its next start on. It still runs this release's code.
   void SetRelease(std::string release) { release_ = std::move(release); }
   void SetWallSkew(int64_t ms);
