@@ -13,6 +13,7 @@ namespace {
 
 constexpr size_t kTombstonePageBytes = 256 << 10;
 constexpr env::Duration kFindNeededTimeout = std::chrono::seconds(10);
+constexpr env::Duration kStoreListRetry = std::chrono::seconds(1);
 
 bool IsRetired(const metapb::Store& store) {
   return store.state() == metapb::Tombstone || store.physically_destroyed();
@@ -21,6 +22,11 @@ bool IsRetired(const metapb::Store& store) {
 }  // namespace
 
 struct TombstoneSweeper::Round {
+  // The answer owns the round from here on, so the round must not own its way to the answer.
+  static void End(const std::shared_ptr<Round>& round) {
+    std::exchange(round->done, nullptr)(round);
+  }
+
   tombstone::v1::FindNeededRequest request;
   std::vector<metapb::Store> stores;
   // The stores before it have answered.
@@ -63,7 +69,9 @@ TombstoneSweeper::TombstoneSweeper(const Parts& parts, env::Duration interval)
       figures_(parts.metrics, [manager = parts.manager](metrics::Samples& samples) {
         samples.AddGauge("flotilla_store_tombstones", "Removed replicas that this store remembers",
                          static_cast<double>(manager->tombstone_count()));
-      }) {}
+      }) {
+  parts_.manager->SetRetiredStores(std::nullopt);
+}
 
 void TombstoneSweeper::Bind(rpc::MethodBinder& binder) {
   binder.Bind({"flotilla.tombstone.v1.Tombstones/FindNeeded", auth::kStores},
@@ -84,15 +92,16 @@ void TombstoneSweeper::FindNeeded(const tombstone::v1::FindNeededRequest& reques
 void TombstoneSweeper::Poll() {
   const auto round = std::make_shared<Round>();
   round->done = OnAnswer(std::bind_front(&TombstoneSweeper::Finish, this));
-  if (parts_.cluster_version->Get() < kNewestClusterVersion) return round->done(round);
+  // No peer is created until the first round has ended, so that one only lists the stores.
+  const bool may_ask = knows_stores_ && parts_.cluster_version->Get() >= kNewestClusterVersion;
   for (const RegionState& state :
-       parts_.manager->ListTombstones(last_asked_, kTombstonePageBytes)) {
+       parts_.manager->ListTombstones(last_asked_, may_ask ? kTombstonePageBytes : 0)) {
     tombstone::v1::Tombstone& tombstone = *round->request.add_tombstones();
     tombstone.set_peer_id(state.peer_id.value());
     *tombstone.mutable_region() = state.region;
   }
   parts_.pd->GetAllStores(/*exclude_tombstones=*/false, [parts = parts_, round](auto stores) {
-    if (!stores.ok()) return round->done(round);
+    if (!stores.ok()) return Round::End(round);
     round->stores = *std::move(stores);
     if (round->request.tombstones().empty()) round->asked = round->stores.size();
     AskStores(parts, round);
@@ -105,12 +114,12 @@ void TombstoneSweeper::AskStores(const Parts& parts, const std::shared_ptr<Round
     ++round->asked;
   }
   round->is_complete = round->asked == round->stores.size();
-  if (round->is_complete) return round->done(round);
+  if (round->is_complete) return Round::End(round);
   parts.caller->CallStore<tombstone::v1::FindNeededResponse>(
       StoreId(round->stores[round->asked].id()), "flotilla.tombstone.v1.Tombstones/FindNeeded",
       round->request, kFindNeededTimeout,
       [parts, round](const absl::StatusOr<tombstone::v1::FindNeededResponse>& answer) {
-        if (!answer.ok()) return round->done(round);
+        if (!answer.ok()) return Round::End(round);
         round->needed.insert(answer->peer_ids().begin(), answer->peer_ids().end());
         ++round->asked;
         AskStores(parts, round);
@@ -118,12 +127,13 @@ void TombstoneSweeper::AskStores(const Parts& parts, const std::shared_ptr<Round
 }
 
 void TombstoneSweeper::Finish(const std::shared_ptr<Round>& round) {
-  if (round->stores.empty()) return PollWithin(kFindNeededTimeout);
+  if (round->stores.empty()) return PollWithin(kStoreListRetry);
   std::set<StoreId> retired;
   for (const metapb::Store& store : round->stores) {
     if (IsRetired(store)) retired.emplace(store.id());
   }
   parts_.manager->SetRetiredStores(std::move(retired));
+  knows_stores_ = true;
   const env::Instant now = parts_.clock->Now();
   last_asked_ = RegionId();
   if (!round->is_complete) return;

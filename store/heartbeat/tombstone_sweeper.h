@@ -55,6 +55,7 @@ class TombstoneSweeper final : public PdPoller {
 
   const Parts parts_;
   const env::Duration interval_;
+  bool knows_stores_ = false;
   // The next page begins after it.
   RegionId last_asked_;
   // By the id of the peer.

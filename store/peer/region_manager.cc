@@ -172,7 +172,8 @@ void RegionManager::OnMessageToUnknownGroup(net::Envelope envelope) {
     if (const auto it = tombstones_.find(region_id); it != tombstones_.end()) {
       tombstone = it->second;
     }
-    if (!is_starting && !retired_stores_.contains(envelope.from_store)) {
+    const bool may_be_retired = !retired_stores_ || retired_stores_->contains(envelope.from_store);
+    if (!is_starting && !may_be_retired) {
       action = DecideUnknown(envelope, *context, tombstone ? &*tombstone : nullptr, range_taken);
     }
     if (action == UnknownRegionAction::kKeepVote) {

@@ -116,8 +116,8 @@ class RegionManager final : public multiraft::Tenant {
   std::vector<RegionState> ListTombstones(RegionId after, size_t max_bytes);
   // Nothing happens if the region has had another peer here meanwhile.
   void DropTombstone(RegionId region_id, PeerId peer);
-  // Their messages create no peers.
-  void SetRetiredStores(std::set<StoreId> stores);
+  // Their messages create no peers. None: any store may be one.
+  void SetRetiredStores(std::optional<std::set<StoreId>> stores);
 
   // --- For merges (operation/merge.h) -----------------------------------------------------------
   // Starts a flush, so that what was written so far becomes durable soon.
@@ -172,7 +172,7 @@ class RegionManager final : public multiraft::Tenant {
   Mutex mutex_;
   std::map<RegionId, Group> groups_ ABSL_GUARDED_BY(mutex_);
   std::map<RegionId, RegionState> tombstones_ ABSL_GUARDED_BY(mutex_);
-  std::set<StoreId> retired_stores_ ABSL_GUARDED_BY(mutex_);
+  std::optional<std::set<StoreId>> retired_stores_ ABSL_GUARDED_BY(mutex_) = std::set<StoreId>();
   // Children whose uninitialized peers must be destroyed first.
   std::map<RegionId, WaitingChild> waiting_ ABSL_GUARDED_BY(mutex_);
   PendingVotes votes_ ABSL_GUARDED_BY(mutex_);

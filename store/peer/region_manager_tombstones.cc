@@ -45,7 +45,7 @@ void RegionManager::DropTombstone(RegionId region_id, PeerId peer) {
                      [this, region_id] { OnRemoved(region_id, std::nullopt); });
 }
 
-void RegionManager::SetRetiredStores(std::set<StoreId> stores) {
+void RegionManager::SetRetiredStores(std::optional<std::set<StoreId>> stores) {
   MutexLock lock(mutex_);
   retired_stores_ = std::move(stores);
 }
