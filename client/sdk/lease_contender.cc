@@ -109,6 +109,8 @@ class Contender {
         waited = co_await Await<absl::Status>(&AwaitReleaseOp::Run, core_, terms_.key, left);
       }
       if (waited.ok()) continue;
+      // The wait has used the time of the last attempt.
+      if (absl::IsAborted(lease.status()) && core_->clock().Now() > end_) co_return lease;
       const env::Duration pause = std::min(
           end_ - core_->clock().Now(), core_->jitter().Draw(kContention, std::min(attempt, 16)));
       CO_RETURN_IF_ERROR(co_await Await<absl::Status>(&SleepOn, core_, pause));
@@ -152,6 +154,7 @@ class Contender {
         &RawClient::CompareAndSwapAsync, core_->client, terms_.key, from, to, options);
     if (!result.ok() || result->swapped) co_return result.status();
     has_written_ = had_written;
+    if (IsOwn(result->previous)) co_return absl::UnavailableError("an earlier claim arrived late");
     if (result->previous.has_value()) co_return HeldBy(result->previous);
     co_return absl::DeadlineExceededError("the claim to the lock has expired");
   }

@@ -125,6 +125,17 @@ TEST_F(LeaseStepsTest, AFailureKeepsItsWaitAndLeavesNothingBehind) {
   EXPECT_LT(took_ms_, 1000);
 }
 
+TEST_F(LeaseStepsTest, AWaiterKeepsItsWaitIfTheStoresFreezeMeanwhile) {
+  const auto held = Take(0, seconds(600));
+  Outcome refused;
+  Begin(1, kLease, seconds(2), refused);
+  RunFor(seconds(1));
+  for (auto& node : cluster_.stores()) node->scheduler().Pause();
+  Await(refused);
+  EXPECT_TRUE(absl::IsAborted(refused->status())) << refused->status();
+  EXPECT_LT(took_ms_, 2000);
+}
+
 TEST_F(LeaseStepsTest, ARefusalNamesTheHolder) {
   const auto held = Take(0, kLease);
   EXPECT_EQ(Take(1, kLease).status(),
