@@ -16,6 +16,7 @@
 #include "absl/strings/str_cat.h"
 #include "common/base/status_macros.h"
 #include "common/pdclient/waiter.h"
+#include "common/rpc/channel.h"
 #include "common/rpc/grpc_event_loop.h"
 #include "common/rpc/process.h"
 #include "etcd/etcdserverpb.pb.h"
