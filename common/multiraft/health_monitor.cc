@@ -10,8 +10,9 @@ namespace {
 constexpr uint64_t kPdPatienceMs = 3000;
 constexpr uint64_t kCongestedMs = 300;
 constexpr int kMaxBadLinks = 64;
-// It is counted in election timeouts.
-constexpr uint64_t kSyncMemory = 30;
+// It is counted in election timeouts. A host that seldom writes must forget its fast syncs before PD
+// blames a busier one for a slowness that all disks have.
+constexpr uint64_t kSyncMemory = 8;
 constexpr size_t kMinSyncSamples = 5;
 constexpr size_t kMaxSyncSamples = 7;
 // A link's delay is the third longest of its last round trips. That shows a steady loss of packets,

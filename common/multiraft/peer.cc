@@ -232,8 +232,7 @@ void Peer::Step(net::Envelope envelope, bool overloaded) {
   const bool accepted = delegate_->AcceptMessage(envelope);
   raft::Message& message = envelope.message;
   const auto* append = std::get_if<raft::AppendRequest>(&message.body);
-  // Its answer would wait behind the earlier ones, and the sender repeats it for as long as it
-  // takes.
+  // Its write would only wait behind the earlier one, and the sender repeats it.
   const bool waits_for_hung_log =
       env_->IsLogStalled() && writes_.under_way > 0 &&
       (append != nullptr || std::holds_alternative<raft::VoteRequest>(message.body));

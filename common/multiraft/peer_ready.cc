@@ -175,6 +175,9 @@ void Peer::HandleAppend(raft::LogAppend append) {
     node_->OnPersisted(append.token);
     return;
   }
+  // Messages alone would pile up behind a hung write. They may be lost, and that write has the same
+  // token.
+  if (!writes && env_->IsLogStalled()) return;
   PersistedAppend done{.region_id = region_id_,
                        .incarnation = incarnation_,
                        .token = append.token,

@@ -89,6 +89,15 @@ TEST_F(HealthMonitorTest, APartnersStallIsForgottenWithinTwoElectionTimeouts) {
   EXPECT_EQ(Other().stall_ms, 0u);
 }
 
+TEST_F(HealthMonitorTest, FastSyncsAreForgottenWithinSecondsOfTheLastWrite) {
+  one_.readings.fastest_sync = std::chrono::milliseconds(1);
+  Ticks(100);
+  EXPECT_EQ(one_.monitor.Report().symptoms().sync_us(), 1000u);
+  one_.readings.fastest_sync = env::Duration::max();
+  Ticks(60);
+  EXPECT_EQ(one_.monitor.Report().symptoms().sync_us(), 0u);
+}
+
 TEST_F(HealthMonitorTest, ReadsThatDoNotEndAreAStall) {
   one_.readings.readers = {true, 0};
   Ticks(25);
