@@ -4,6 +4,7 @@
 #define FLOTILLA_PD_CLUSTER_REGION_PAST_H_
 
 #include <algorithm>
+#include <optional>
 
 #include "common/env/clock.h"
 #include "pd/cluster/region_info.h"
@@ -39,6 +40,8 @@ inline constexpr int kHotReports = 3;
 struct RegionPast {
   // When its range or its version last changed, as far as this leadership knows.
   env::Instant range_since;
+  // When one leader last replaced another.
+  std::optional<env::Instant> leader_since;
   Flow flow;
   // Counts up with busy reports and down with others, from 0 to 2 * kHotReports.
   int busy_reports = 0;

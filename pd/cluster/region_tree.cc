@@ -89,6 +89,7 @@ absl::StatusOr<RegionTree::PutOutcome> RegionTree::Put(RegionPtr region, env::In
     if (origin->meta.region_epoch().version() != region->meta.region_epoch().version()) {
       past.range_since = now;
     }
+    if (origin->HasLeader() && origin->term != region->term) past.leader_since = now;
   }
   past.OnReport(*region);
   for (const RegionPtr& other : overlaps) {

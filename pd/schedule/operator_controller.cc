@@ -226,6 +226,12 @@ std::optional<pdpb::RegionHeartbeatResponse> OperatorController::OnRegion(
   if (it == running_.end() || !AdvanceSteps(it, region)) return std::nullopt;
   Run& run = it->second;
   const env::Instant now = clock_->Now();
+  // The former leader may have failed. Its successor serves before a merge stops the region again.
+  const bool has_new_leader = std::exchange(run.told_term, region.term) != region.term;
+  if (has_new_leader && run.told.has_value() &&
+      std::holds_alternative<MergeInto>(run.op.steps[run.step])) {
+    run.told = now;
+  }
   if (run.told.has_value() && now - *run.told < limits_.resend_after) return std::nullopt;
   run.told = now;
   pdpb::RegionHeartbeatResponse response;

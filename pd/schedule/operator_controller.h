@@ -126,6 +126,8 @@ class OperatorController {
     env::Instant step_began;
     // When the step was last sent to the leader; none: not yet.
     std::optional<env::Instant> told;
+    // Of the region's leader at that time.
+    uint64_t told_term = 0;
     std::shared_ptr<const pdpb::Region> result;
   };
   using Runs = absl::btree_map<RegionId, Run>;

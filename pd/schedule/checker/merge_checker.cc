@@ -1,5 +1,6 @@
 // Merges a region that is small or empty into a neighbour, so that deletions do not leave many
 // empty regions behind.
+#include <chrono>
 #include <utility>
 #include <vector>
 
@@ -13,6 +14,9 @@
 namespace flotilla::pd {
 namespace {
 
+// If the former leader has failed, the health report has that by then.
+constexpr env::Duration kNewLeaderTime = std::chrono::seconds(3);
+
 // `is_unused`: one of the two regions belongs to a deleted keyspace, which will not be filled
 // again.
 std::string WhyKept(const ScheduleView& view, const RegionInfo& region, bool is_unused) {
@@ -21,6 +25,9 @@ std::string WhyKept(const ScheduleView& view, const RegionInfo& region, bool is_
   const bool is_new =
       past == nullptr || view.now() - past->range_since < view.config().merge.interval;
   if (is_new && !is_unused) return "was split or merged too recently";
+  if (past != nullptr && past->leader_since && view.now() - *past->leader_since < kNewLeaderTime &&
+      !is_unused)
+    return "has a new leader";
   if (past != nullptr && past->IsHot() && !is_unused) return "is hot";
   if (view.is_busy(region.id())) return "has an operator or the label schedule=deny";
   if (view.IsHeld(region.id()) && !is_unused) return "was changed by hand too recently";

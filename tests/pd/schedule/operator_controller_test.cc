@@ -123,6 +123,20 @@ TEST_F(OperatorControllerTest, AHigherPriorityTakesThePlaceOfALowerOne) {
 }
 
 // Both regions of a merge are kept from others, and end together.
+TEST_F(OperatorControllerTest, ANewLeaderServesBeforeItIsToldToMerge) {
+  const auto source = MakeRegion(1, "", "m", {1, 2, 3});
+  const MergeInto merge{MakeRegion(2, "m", "", {1, 2, 3})->meta, {"", "m"}, source->version()};
+  ASSERT_TRUE(
+      controller_.Add(MakeOperator("merge-region", OperatorKind::kMerge, *source, {merge})).ok());
+  ASSERT_TRUE(controller_.OnRegion(*source).has_value());
+  clock_.Advance(std::chrono::seconds(3));
+  source->leader = source->meta.peers(1);
+  ++source->term;
+  EXPECT_FALSE(controller_.OnRegion(*source).has_value());
+  clock_.Advance(OperatorLimits().resend_after);
+  EXPECT_TRUE(controller_.OnRegion(*source).has_value());
+}
+
 TEST_F(OperatorControllerTest, AMergeEndsWithTheJoinedRange) {
   const RegionPtr source = MakeRegion(1, "", "m", {1});
   const RegionPtr target = MakeRegion(2, "m", "", {1}, 4);

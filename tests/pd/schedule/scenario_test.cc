@@ -362,7 +362,7 @@ TEST(ScenarioTest, ACheckerTellsOfWhatIsNow) {
 }
 
 // Each attempt stops the region, so a store that cannot flush must not cause one after the other.
-TEST(ScenarioTest, ACancelledMergeWaitsForTheMergeInterval) {
+TEST(ScenarioTest, AMergeWaitsAfterACancelledOneAndAfterAnElection) {
   ClusterBuilder built(3);
   built.Put(MakeRegion(1, "", "m", {1, 2, 3}));
   built.Put(MakeRegion(2, "m", "", {1, 2, 3}));
@@ -381,6 +381,12 @@ TEST(ScenarioTest, ACancelledMergeWaitsForTheMergeInterval) {
   built.Put(MakeRegion(1, "", "m", {1, 2, 3}, /*version=*/3));
   EXPECT_FALSE(merges_after(interval / 2));
   EXPECT_TRUE(merges_after(interval / 2));
+  const auto elected = MakeRegion(1, "", "m", {1, 2, 3}, /*version=*/3);
+  elected->leader = elected->meta.peers(1);
+  ++elected->term;
+  built.Put(elected);
+  EXPECT_FALSE(merges_after(std::chrono::seconds(1)));
+  EXPECT_TRUE(merges_after(std::chrono::seconds(2)));
 }
 
 TEST(ScenarioTest, TheMergeCheckerReportsThatMergesAreOff) {
