@@ -229,7 +229,8 @@ void Availability::CheckVerdict(LastingFault::Verdict verdict, const Victim& vic
   bool is_named = false;
   const liveness::v1::HealthReport report = leader.Leading()->cluster.Health();
   for (const auto& finding : report.findings()) {
-    const bool is_of_victim = finding.text().find(victim.host) != std::string::npos;
+    const bool is_of_victim = finding.text().find(victim.host) != std::string::npos ||
+                              finding.other_store_id() == victim.raft_id.value();
     is_named |= is_of_victim;
     if (finding.cause() == "probation" && !recovered.empty() &&
         finding.text().find(recovered) != std::string::npos)
