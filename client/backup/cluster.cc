@@ -18,6 +18,8 @@
 namespace flotilla::backup {
 namespace {
 
+constexpr char kGetJobs[] = "flotilla.backup.v1.BackupJobs/GetJobs";
+
 using keyspacepb::KeyspaceMeta;
 
 // Unlike a disabled keyspace, it can never be used again.
@@ -398,10 +400,16 @@ TaskOr<uint64_t> Cluster::SafePoint() {
   co_return status.txn_safe_point();
 }
 
+StatusTask Cluster::LearnTime() {
+  const v1::GetJobsRequest request;
+  CO_ASSIGN_OR_RETURN(const auto pd, co_await CallPd<v1::GetJobsResponse>(kGetJobs, request));
+  runtime_->SetWallTime(pd.agreed_ms() != 0 ? pd.agreed_ms() : pd.now_ms());
+  co_return absl::OkStatus();
+}
+
 TaskOr<v1::Jobs> Cluster::GetJobs() {
   const v1::GetJobsRequest request;
-  CO_ASSIGN_OR_RETURN(const auto response, co_await CallPd<v1::GetJobsResponse>(
-                                               "flotilla.backup.v1.BackupJobs/GetJobs", request));
+  CO_ASSIGN_OR_RETURN(const auto response, co_await CallPd<v1::GetJobsResponse>(kGetJobs, request));
   co_return response.jobs();
 }
 

@@ -82,6 +82,8 @@ class Cluster {
   StatusTask DeleteBarrier(std::string name);
   TaskOr<uint64_t> SafePoint();
 
+  // Call it before judging what has expired, because this machine's clock may be wrong.
+  StatusTask LearnTime();
   TaskOr<v1::Jobs> GetJobs();
   StatusTask ChangeJobs(const v1::JobsChange& change);
 

@@ -153,6 +153,7 @@ class Mirrorer {
 
   // Begins to mirror the new sets of the source, and stops those that are gone.
   StatusTask Refresh() {
+    CO_RETURN_IF_ERROR(co_await source_.LearnTime());
     CO_ASSIGN_OR_RETURN(const uint64_t now, co_await source_.NewTimestamp());
     CO_ASSIGN_OR_RETURN(const v1::Contents contents, co_await source_.ListSets(options_.scope));
     CO_ASSIGN_OR_RETURN(const auto listed, SetsWithFeeds(contents));

@@ -48,6 +48,7 @@ class Restorer {
     has_met_damage_ = absl::IsDataLoss(files);
     CO_RETURN_IF_ERROR(files);
     CO_RETURN_IF_ERROR(co_await OpenTargets());
+    CO_RETURN_IF_ERROR(co_await cluster_.LearnTime());
     limits_ = co_await AskLimits(cluster_);
     const bool is_new = fences_.HasOnly(Fence::NONE);
     if (is_new) {

@@ -294,6 +294,7 @@ TaskOr<RightsState> PlanRights(Cluster& cluster, const Archive& archive, const M
   CO_RETURN_IF_ERROR(co_await UpdateRights(cluster, present));
   if (present.is_withheld)
     co_return absl::PermissionDeniedError("a restore requires the role admin");
+  CO_RETURN_IF_ERROR(co_await cluster.LearnTime());
   co_return ChooseRights(saved, present.state, manifest.summary.cluster_id() == cluster.id(),
                          options, cluster.runtime().clock().WallMillis() / 1000);
 }

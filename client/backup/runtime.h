@@ -20,7 +20,7 @@
 #include <utility>
 
 #include "client/sdk/txn/await.h"
-#include "common/env/clock.h"
+#include "common/env/adjusted_clock.h"
 #include "common/env/random.h"
 
 namespace flotilla::backup {
@@ -34,10 +34,12 @@ class Runtime {
   using Job = absl::AnyInvocable<void() &&>;
 
   // `clock` must outlive it.
-  Runtime(const env::Clock* clock, const env::Random& random) : clock_(*clock), random_(random) {}
+  Runtime(const env::Clock* clock, const env::Random& random) : clock_(clock), random_(random) {}
   virtual ~Runtime() = default;
 
+  // Its wall time is this machine's until Cluster::LearnTime has set it.
   const env::Clock& clock() const { return clock_; }
+  void SetWallTime(int64_t wall_ms) { clock_.Set(wall_ms, clock_.Now()); }
   // For the names of backups and files.
   uint64_t RandomNumber() { return random_.Next(); }
   // Tells the user of something that does not end the command.
@@ -79,7 +81,7 @@ class Runtime {
   virtual void RunElsewhere(std::function<void()> work) = 0;
 
  private:
-  const env::Clock& clock_;
+  env::AdjustedClock clock_;
   env::Random random_;
   absl::Status status_;
 };

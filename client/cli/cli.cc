@@ -17,6 +17,9 @@
 #include "client/cli/option_values.h"
 #include "common/base/abridged.h"
 #include "common/base/bytes.h"
+#include "common/base/status_macros.h"
+#include "common/env/adjusted_clock.h"
+#include "common/pdclient/waiter.h"
 
 namespace flotilla::cli {
 namespace {
@@ -119,6 +122,16 @@ void DeclareAll(CommandTree& tree) {
   DeclareHelpCommand(tree);
 }
 
+// Returns a new timestamp.
+absl::StatusOr<uint64_t> SetToClusterTime(Session& session, env::AdjustedClock& clock) {
+  ASSIGN_OR_RETURN(client::Admin* const admin, session.admin());
+  pdclient::Waiter<uint64_t> timestamp;
+  admin->pd().GetTimestamps(1, timestamp.callback());
+  ASSIGN_OR_RETURN(const uint64_t now, timestamp.Wait());
+  clock.Set(client::UnixTimeOf(now).count(), clock.Now());
+  return now;
+}
+
 // `session` is opened by the first line that names a command and kept for the next ones; the shell
 // runs many with the same options.
 ExitCode RunCheckedLine(const std::vector<std::string>& arguments,
@@ -194,9 +207,12 @@ ExitCode RunLine(const std::vector<std::string>& arguments, const CliEnvironment
   std::unique_ptr<Session>& used =
       session != nullptr && HasSessionOptions(app) ? own_session : session;
   if (used == nullptr) used = environment.open_session(client_options);
+  env::AdjustedClock clock(&environment.clock);
+  const absl::Status dated = CountAgesFrom(app, [&] { return SetToClusterTime(*used, clock); });
+  if (!dated.ok()) return console.Explain(dated);
   CommandContext context{console,
                          *used,
-                         environment.clock,
+                         clock,
                          client_options,
                          environment.open_session,
                          environment.processes,

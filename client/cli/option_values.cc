@@ -18,6 +18,7 @@
 #include "common/config/value.h"
 #include "common/env/clock.h"
 #include "flotilla/client/prefix_range.h"
+#include "flotilla/client/txn_client.h"
 
 namespace flotilla::cli {
 namespace {
@@ -72,14 +73,33 @@ CLI::Option* TakeTime(CLI::Option* option, double min, double max, Seconds secon
 }
 
 CLI::Option* AddAtOption(CLI::App& app, uint64_t& timestamp, const std::string& purpose) {
-  const auto read = [](std::string& text) -> std::string {
-    const absl::StatusOr<uint64_t> parsed = ParseTimestamp(text);
-    if (parsed.ok()) text = std::to_string(*parsed);
-    return std::string(FromAbsl(parsed.status().message()));
+  const auto check = [](const std::string& text) {
+    return std::string(FromAbsl(ParseTimestamp(text).status().message()));
   };
-  return app.add_option("--at", timestamp, fmt::format("{} {}", purpose, toolkit::kTimeForms))
-      ->transform(CLI::Validator(read, ""))
-      ->type_name("WHEN");
+  const auto read = [&timestamp](const std::string& text) {
+    timestamp = ParseTimestamp(text).value();
+  };
+  return app
+      .add_option_function<std::string>("--at", read,
+                                        fmt::format("{} {}", purpose, toolkit::kTimeForms))
+      ->check(CLI::Validator(check, ""))
+      ->type_name(kTimeType);
+}
+
+absl::Status CountAgesFrom(CLI::App& app, absl::FunctionRef<absl::StatusOr<uint64_t>()> now) {
+  for (CLI::Option* const option : app.get_options()) {
+    if (option->count() == 0 || option->get_type_name() != kTimeType) continue;
+    const auto age = toolkit::ParseAge(option->results().back());
+    if (!age.has_value()) continue;
+    ASSIGN_OR_RETURN(const uint64_t present, now());
+    if (option->get_name() != "--at") continue;
+    const uint64_t back = client::TimestampAt(std::chrono::ceil<std::chrono::milliseconds>(*age));
+    option->clear();
+    option->add_result(std::to_string(present - std::min(back, present - 1)));
+    option->run_callback();
+  }
+  for (CLI::App* const chosen : app.get_subcommands()) RETURN_IF_ERROR(CountAgesFrom(*chosen, now));
+  return absl::OkStatus();
 }
 
 CLI::Option* TakeSize(CLI::Option* option, int64_t max) {

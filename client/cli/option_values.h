@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
 #include "client/cli/console.h"
 #include "client/toolkit/byte_text.h"
@@ -46,6 +47,11 @@ CLI::Option* TakeTime(CLI::Option* option, double min, double max = 1e10,
                       Seconds seconds = Seconds::kAny);
 // The option, which holds a timestamp, takes what ParseTimestamp does. `purpose` begins its help.
 CLI::Option* AddAtOption(CLI::App& app, uint64_t& timestamp, const std::string& purpose);
+// The type of options that take a point in time.
+inline constexpr char kTimeType[] = "WHEN";
+// Calls `now`, which asks the cluster, for each such option whose value is an age such as '10m
+// ago', because this machine's clock may be wrong. It replaces the age in --at by a timestamp.
+absl::Status CountAgesFrom(CLI::App& app, absl::FunctionRef<absl::StatusOr<uint64_t>()> now);
 // The option, which holds a number of bytes up to `max`, takes 4096, 64KiB or 1.5MB.
 CLI::Option* TakeSize(CLI::Option* option, int64_t max);
 // The option takes a number from `min` on.

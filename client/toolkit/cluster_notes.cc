@@ -301,22 +301,6 @@ std::vector<std::string> FindNotes(const ClusterState& state) {
       notes.back() += fmt::format(", whose load is {:.0f}% reads", 100 * reads / (reads + writes));
     }
   }
-  // Keys with a TTL expire by the clocks of their regions' leaders. Synchronised ones differ by
-  // milliseconds; heartbeats have a resolution of seconds, and may be delayed briefly.
-  constexpr int64_t kClockToleranceSeconds = 5;
-  for (const StoreState& store : state.stores) {
-    if (store.store.physically_destroyed()) continue;
-    const auto store_seconds = static_cast<int64_t>(store.stats.interval().end_timestamp());
-    const int64_t pd_seconds = store.store.last_heartbeat() / 1'000'000'000;
-    if (store_seconds == 0 || pd_seconds == 0) continue;
-    const int64_t ahead = store_seconds - pd_seconds;
-    if (std::abs(ahead) <= kClockToleranceSeconds) continue;
-    notes.push_back(
-        fmt::format("the clock of store {} at {} is {} {} PD's: keys with a TTL may expire early "
-                    "or late by that much. Check the time synchronisation of both machines",
-                    store.store.id(), store.store.address(), HumanSeconds(std::abs(ahead)),
-                    ahead > 0 ? "ahead of" : "behind"));
-  }
   for (const auto* more :
        {&state.gc_notes, &state.quota_notes, &state.credential_notes, &state.encryption_notes}) {
     notes.insert(notes.end(), more->begin(), more->end());

@@ -77,12 +77,10 @@ absl::StatusOr<uint64_t> ParseTime(std::string_view text, int64_t now_ms, absl::
   if (absl::ConsumePrefix(&rest, "@")) {
     if (int64_t seconds = 0; absl::SimpleAtoi(rest, &seconds))
       time = absl::FromUnixSeconds(seconds);
-  } else if (absl::ConsumeSuffix(&rest, "ago")) {
-    if (const auto age = config::ParseDuration(FromAbsl(rest)); age.ok()) {
-      time = now - absl::FromChrono(*age);
-    }
+  } else if (const auto age = ParseAge(text)) {
+    time = now - absl::FromChrono(*age);
   } else if (!is_number) {
-    time = lower == "now" ? now : ParseDate(lower, now, local);
+    time = ParseDate(lower, now, local);
   }
   if (time == absl::InfiniteFuture()) {
     return absl::InvalidArgumentError(
@@ -95,6 +93,15 @@ absl::StatusOr<uint64_t> ParseTime(std::string_view text, int64_t now_ms, absl::
         LooksLikeUnixTime(lower) ? "; for a Unix time, write @" + lower.substr(0, 10) : ""));
   }
   return client::TimestampAt(std::chrono::milliseconds(ms + 1)) - 1;
+}
+
+std::optional<std::chrono::nanoseconds> ParseAge(std::string_view text) {
+  const std::string lower = absl::AsciiStrToLower(absl::StripAsciiWhitespace(ToAbsl(text)));
+  if (lower == "now") return std::chrono::nanoseconds(0);
+  absl::string_view rest = lower;
+  if (!absl::ConsumeSuffix(&rest, "ago")) return std::nullopt;
+  const auto age = config::ParseDuration(FromAbsl(rest));
+  return age.ok() ? std::optional<std::chrono::nanoseconds>(*age) : std::nullopt;
 }
 
 bool LooksLikeUnixTime(std::string_view text) {

@@ -2,7 +2,9 @@
 #ifndef FLOTILLA_CLIENT_TOOLKIT_TIME_TEXT_H_
 #define FLOTILLA_CLIENT_TOOLKIT_TIME_TEXT_H_
 
+#include <chrono>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -19,6 +21,9 @@ inline constexpr char kTimeForms[] =
 // The last timestamp of the millisecond that `text` names, or the timestamp that it is.
 // InvalidArgument: it has none of those forms, or a change of the clocks makes it ambiguous.
 absl::StatusOr<uint64_t> ParseTime(std::string_view text, int64_t now_ms, absl::TimeZone local);
+
+// How long ago `text` is, if it is 'now' or of the form '10m ago'.
+std::optional<std::chrono::nanoseconds> ParseAge(std::string_view text);
 
 // Whether `text` is a number with as many digits as a Unix time in seconds or milliseconds.
 bool LooksLikeUnixTime(std::string_view text);

@@ -7,7 +7,10 @@
 #include <string>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "common/backup/fence.h"
+#include "common/backup/replaced.h"
 #include "common/base/bytes.h"
 #include "common/base/history_keyspace.h"
 #include "common/base/release.h"
@@ -76,6 +79,22 @@ absl::Status CheckHistory(const LeaderState& state,
   return IsHashed(config) ? CheckCanSwitchHistory(state) : absl::OkStatus();
 }
 
+// A new keyspace would take the writes that the others refuse, unless a mirror brings it back.
+absl::Status CheckNotReplaced(const LeaderState& state, const MetaReader& reader) {
+  const RegionPtr first = state.cluster.GetRegionByKey(KeyspaceBoundaries(KeyspaceId(0)).front());
+  if (first == nullptr) return absl::OkStatus();
+  const backup::v1::Fence fence = backup::FenceOf(first->meta);
+  // The name of a mirror has its keyspace after a dash, if it covers only one.
+  if (!backup::IsReplaced(fence) || absl::StrContains(fence.backup_id(), '-') ||
+      !std::ranges::all_of(MustRead(reader.BackupJobs()).mirrors(),
+                           &backup::v1::Mirror::is_promoted)) {
+    return absl::OkStatus();
+  }
+  return absl::FailedPreconditionError(
+      absl::StrCat("this cluster is closed to writes since the promotion of cluster ",
+                   fence.backup_id(), ": ", backup::kRemedyOfReplaced));
+}
+
 }  // namespace
 
 void KeyspaceApi::LoadKeyspace(const keyspacepb::LoadKeyspaceRequest& request,
@@ -141,6 +160,7 @@ void KeyspaceApi::CreateKeyspace(const keyspace::v1::CreateKeyspaceRequest& requ
   absl::Status status = CheckKeyspaceName(request.name());
   if (status.ok()) status = CheckConfig(request.config());
   if (status.ok()) status = CheckHistory(*state, request.config());
+  if (status.ok()) status = CheckNotReplaced(*state, store_->reader());
   if (!status.ok()) return FinishWithError(status, response->mutable_header(), std::move(done));
   meta::v1::Command command;
   command.mutable_create_keyspace()->set_name(request.name());

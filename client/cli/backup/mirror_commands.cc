@@ -132,7 +132,7 @@ class MirrorCommand final : public TargetCommand {
     {
       StatusLine line(context.console);
       status = runtime.Run(backup::RunMirror(*source, target, options_, last), [&] {
-        if (last.has_begun) Report(context, line, last);
+        if (last.has_begun) Report(context, runtime.clock(), line, last);
         is_ended = once_ && last.position >= begun;
         if (!is_ended && !context.processes.Pause({})) return context.console.CheckOutput();
         is_ended |= !once_;
@@ -145,7 +145,7 @@ class MirrorCommand final : public TargetCommand {
       return absl::FailedPreconditionError(
           fmt::format("the target has all other keys, but {}", fmt::join(last.troubles, "; ")));
     }
-    Result result{StateJson(context, last), StateText(context, last) + "\n"};
+    Result result{StateJson(runtime.clock(), last), StateText(runtime.clock(), last) + "\n"};
     result.json["left_out"] = last.left_out;
     AddNotCarried(NeverMirrored(), result);
     return result;
@@ -204,34 +204,35 @@ class MirrorCommand final : public TargetCommand {
     return result;
   }
 
-  static int64_t LagMs(const CommandContext& context, const backup::MirrorState& state) {
-    return context.clock.WallMillis() - client::UnixTimeOf(state.position).count();
+  static int64_t LagMs(const env::Clock& clock, const backup::MirrorState& state) {
+    return clock.WallMillis() - client::UnixTimeOf(state.position).count();
   }
-  static Json StateJson(const CommandContext& context, const backup::MirrorState& state) {
+  static Json StateJson(const env::Clock& clock, const backup::MirrorState& state) {
     if (state.position == 0) return {{"copying", true}, {"events", state.events}};
     return {{"copying", false},
             {"events", state.events},
             {"revision", std::to_string(state.position)},
-            {"lag_ms", LagMs(context, state)}};
+            {"lag_ms", LagMs(clock, state)}};
   }
-  static std::string StateText(const CommandContext& context, const backup::MirrorState& state) {
+  static std::string StateText(const env::Clock& clock, const backup::MirrorState& state) {
     if (state.position == 0)
       return fmt::format("copied {} so far", toolkit::Counted(state.events, "key"));
     return fmt::format("the target is as of {}, {:.1f} s behind",
                        toolkit::TimestampText(state.position),
-                       static_cast<double>(LagMs(context, state)) / 1000);
+                       static_cast<double>(LagMs(clock, state)) / 1000);
   }
 
-  void Report(const CommandContext& context, StatusLine& line, const backup::MirrorState& state) {
+  void Report(const CommandContext& context, const env::Clock& clock, StatusLine& line,
+              const backup::MirrorState& state) {
     if (context.clock.Now() < next_report_) return;
     // A line that stays is printed less often.
     const bool stays = !line.is_on() && !context.console.json;
     next_report_ = context.clock.Now() + std::chrono::seconds(stays ? 60 : 1);
-    line.Show(StateText(context, state));
+    line.Show(StateText(clock, state));
     if (once_) return;
     if (context.console.json)
-      context.console.out << toolkit::DumpJson(StateJson(context, state)) << '\n' << std::flush;
-    if (stays) context.console.out << StateText(context, state) << '\n' << std::flush;
+      context.console.out << toolkit::DumpJson(StateJson(clock, state)) << '\n' << std::flush;
+    if (stays) context.console.out << StateText(clock, state) << '\n' << std::flush;
   }
 
   backup::MirrorOptions options_;

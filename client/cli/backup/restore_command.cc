@@ -38,6 +38,7 @@ class RestoreCommand final : public ArchiveCommand {
     app.add_option(
            "--at", at_,
            fmt::format("Restore from a continuous log, as of `latest`, {}", toolkit::kTimeForms))
+        ->type_name(kTimeType)
         ->excludes("id");
     app.add_option("--as", options_.new_name, "With --keyspace: restore it under this name");
     app.add_option("--prefix", prefix_, "With --keyspace: restore only the keys with this prefix");
@@ -175,14 +176,30 @@ class RestoreCommand final : public ArchiveCommand {
         WithProgressBar(context, runtime, archive, "restored",
                         options_.keyspace || !at_.empty() ? 0 : manifest.summary.rows(),
                         progress.rows, backup::Restore(cluster, original, options_, progress));
-    if (restored.ok())
-      return Finish(runtime, cluster, manifest, Report(manifest, *restored, progress.rows));
+    if (restored.ok()) {
+      Result result = Report(manifest, *restored, progress.rows);
+      if (at_.empty() && id_.empty()) NoteLaterLog(archive, manifest, result);
+      return Finish(runtime, cluster, manifest, std::move(result));
+    }
     if (progress.backup_id.empty()) return restored.status();
     return WithProgress(
         restored.status(),
         fmt::format("the ranges of backup {} stay unavailable until the same command{} "
                     "continues the restore, or ends it with --cancel",
                     progress.backup_id, at_.empty() ? "" : " with " + original.id));
+  }
+
+  static void NoteLaterLog(const backup::Archive& archive, const backup::Manifest& manifest,
+                           Result& result) {
+    uint64_t end = 0;
+    for (const backup::Log& log : backup::ListLogs(archive).value_or(std::vector<backup::Log>())) {
+      if (log.last.cluster_id() != manifest.summary.cluster_id()) continue;
+      end = std::max(end, log.last.resolved());
+    }
+    if (end <= manifest.summary.timestamp()) return;
+    result.json["log_until"] = toolkit::TimestampText(end);
+    result.text += FormatLine("left out: the log's changes until {}, which --at latest restores",
+                              toolkit::TimestampText(end));
   }
 
   backup::StatusTask CloseKeys(backup::Cluster& cluster) {

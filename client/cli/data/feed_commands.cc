@@ -43,8 +43,10 @@ class WatchCommand final : public ResultCommand {
   void Declare(CLI::App& app) override {
     range_.Declare(app);
     auto* after = app.add_option("--after", after_,
-                                 fmt::format("Begin after {}; default: now", toolkit::kTimeForms));
-    app.add_option("--until", until_, "End after the changes up to this time, such as `now`");
+                                 fmt::format("Begin after {}; default: now", toolkit::kTimeForms))
+                      ->type_name(kTimeType);
+    app.add_option("--until", until_, "End after the changes up to this time, such as `now`")
+        ->type_name(kTimeType);
     app.add_option("--feed", name_, "Begin at the position of this named feed, and advance it")
         ->excludes(after);
     app.add_flag("--contents", options_.with_contents, "First print the keys as they are then");
@@ -137,7 +139,8 @@ class CreateFeedCommand final : public ResultCommand {
   void Declare(CLI::App& app) override {
     app.add_option("name", name_, "Its name")->required();
     app.add_option("--after", after_,
-                   fmt::format("Its position: {}; default: now", toolkit::kTimeForms));
+                   fmt::format("Its position: {}; default: now", toolkit::kTimeForms))
+        ->type_name(kTimeType);
   }
 
   absl::StatusOr<Result> Execute(CommandContext& context) override {

@@ -14,6 +14,7 @@
 #include "absl/strings/str_split.h"
 #include "client/cli/option_values.h"
 #include "client/toolkit/text_lines.h"
+#include "client/toolkit/time_text.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 #include "common/config/value.h"
@@ -147,7 +148,12 @@ class StatementParser {
     statement_.for_update = options_.contains("--for-update");
     client::SnapshotOptions snapshot;
     if (options_.contains("--at")) {
-      ASSIGN_OR_RETURN(snapshot.timestamp, ParseTimestamp(options_["--at"]));
+      // An age counts from the cluster's time.
+      if (const auto age = toolkit::ParseAge(options_["--at"])) {
+        snapshot.staleness = std::chrono::ceil<std::chrono::milliseconds>(*age);
+      } else {
+        ASSIGN_OR_RETURN(snapshot.timestamp, ParseTimestamp(options_["--at"]));
+      }
       statement_.snapshot = snapshot;
     } else if (options_.contains("--ago")) {
       ASSIGN_OR_RETURN(const double seconds, config::ParseSeconds(options_["--ago"]));

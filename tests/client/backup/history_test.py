@@ -114,6 +114,37 @@ class HistoryTest(unittest.TestCase):
         self.assertEqual([target.checksum(*keys) for keys in SETS], [site.checksum(*keys) for keys in SETS])
         self.assertEqual(target.cli(*HASHED, "kv", "get", "order/1second")["value"], "second")
 
+    def test_an_old_source_takes_no_writes_in_new_keyspaces_but_gets_them_on_the_way_back(self):
+        site, target = self.site, self.enterContext(Site())
+        site.cli("mirror", "--to", target.pd, "--once")
+        target.cli("mirror", "promote")
+        await_that("PD has heard of the fences", lambda: "closed to writes" in site.run("status", code=None).stdout)
+        self.assertIn("closed to writes since the promotion", site.cli("keyspace", "create", "new", code=1))
+        target.cli("keyspace", "create", "new")
+        target.cli("--keyspace", "new", "kv", "put", "k", "v")
+        target.cli("mirror", "--to", site.pd, "--once", "--replace", "--yes")
+        site.cli("mirror", "promote")
+        self.assertEqual(site.cli("--keyspace", "new", "kv", "get", "k")["value"], "v")
+        site.cli("keyspace", "create", "newer")
+
+    def test_the_clock_of_the_command_expires_no_key_and_dates_no_read(self):
+        site, standby, restored = self.site, self.enterContext(Site()), self.enterContext(Site())
+
+        def run_with_clock(offset, cluster, *words, stdin=""):
+            return subprocess.run(["faketime", "-f", offset, *cluster.command(*words)], input=stdin, text=True, check=True,
+                                  env=cluster.environment | {"FAKETIME_DONT_FAKE_MONOTONIC": "1"}, stdout=subprocess.PIPE).stdout
+        site.cli("kv", "put", "session", "alive", "--ttl", "30m")
+        site.cli("backup", "create", site.directory / "backups")
+        run_with_clock("+1h", site, "mirror", "--to", standby.pd, "--once")
+        run_with_clock("+1h", restored, "restore", site.directory / "backups")
+        for copy in standby, restored:
+            self.assertEqual(copy.cli("kv", "get", "session")["value"], "alive")
+        site.cli("--transactional", "kv", "put", "k", "newest")
+        for offset in "-1h", "+1h":
+            self.assertIn("newest", run_with_clock(offset, site, "--transactional", "kv", "get", "k", "--at", "now"))
+            self.assertIn("newest", run_with_clock(offset, site, "txn", stdin="get k --at now"))
+            self.assertIn("newest", run_with_clock(offset, site, "--transactional", "watch", "--contents", "--until", "now"))
+
     def test_a_promotion_fails_if_keys_were_not_mirrored(self):
         site, target = self.site, self.enterContext(Site())
         site.cli("mirror", "--to", target.pd, "--once")

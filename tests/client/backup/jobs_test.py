@@ -240,6 +240,12 @@ class JobsTest(unittest.TestCase):
             site.cli(*restore)
             self.assertEqual(site.checksum("--keyspace", "closed", *TXN), site.checksum(*only, *TXN))
 
+    def test_a_restore_of_the_newest_backup_names_the_log_that_goes_further(self):
+        site, location = self.site, self.site.directory / "further"
+        log = self.begin_log(self.addCleanup, location, *EVENTS)
+        log.reach(site.now())
+        self.assertIn("--at latest restores", site.run("restore", location, *EVENTS, "--as", "further").stdout)
+
     def test_a_time_is_exact_to_the_millisecond(self):
         site, folder, only = self.site, self.site.directory / "exact", ["--keyspace", "exact"]
         site.cli("keyspace", "create", "exact")

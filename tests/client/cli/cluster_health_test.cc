@@ -161,18 +161,13 @@ TEST_F(ClusterHealthTest, ADeadStoreIsNotUp) {
   EXPECT_EQ(toolkit::StateText(store), "leaving");
 }
 
-TEST_F(ClusterHealthTest, ClocksAndReleasesThatDifferAreNoted) {
+TEST_F(ClusterHealthTest, ReleasesThatDifferAreNoted) {
   EXPECT_THAT(toolkit::FindNotes(state_), IsEmpty());
   for (toolkit::StoreState& store : state_.stores) store.store.set_git_hash("0.5.0");
   state_.stores[0].store.set_git_hash("0.6.0");
-  state_.stores[1].store.set_last_heartbeat(1'000'000'000'000);
-  state_.stores[1].stats.mutable_interval()->set_end_timestamp(1060);
-  state_.stores[2].store.set_last_heartbeat(1'000'000'000'000);
-  state_.stores[2].stats.mutable_interval()->set_end_timestamp(998);
   EXPECT_THAT(
       toolkit::FindNotes(state_),
-      ElementsAre(HasSubstr("the clock of store 2 at s2 is 60 s ahead of PD's"),
-                  "servers older than 0.6.0: store 2 at s2 (0.5.0), store 3 at s3 (0.5.0); the "
+      ElementsAre("servers older than 0.6.0: store 2 at s2 (0.5.0), store 3 at s3 (0.5.0); the "
                   "cluster's version stays 0.5.0 until they are upgraded"));
   EXPECT_THAT(toolkit::FindProblems(state_), IsEmpty());
 }
