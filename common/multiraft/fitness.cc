@@ -45,7 +45,7 @@ std::vector<PeerId> SuccessorsFor(const Trouble& trouble, const Handicap& handic
            (trouble.cause != Cause::kWithoutPd || partner.reaches_pd);
   };
   const auto is_bad = [&](const liveness::v1::Link& link) {
-    return link.blocked_ms() >= handicap.election_timeout_ms ||
+    return std::max(link.blocked_ms(), link.silent_ms()) >= handicap.election_timeout_ms ||
            (trouble.delay_ms != 0 && link.delay_ms() > trouble.delay_ms / kClearlyBetter);
   };
   std::vector<PeerId> successors;

@@ -1,8 +1,13 @@
 #include "common/multiraft/health_monitor.h"
 
+#include <google/protobuf/unknown_field_set.h>
+
 #include <algorithm>
 #include <chrono>
 #include <functional>
+
+#include "common/base/coding.h"
+#include "common/env/random.h"
 
 namespace flotilla::multiraft {
 namespace {
@@ -10,8 +15,9 @@ namespace {
 constexpr uint64_t kPdPatienceMs = 3000;
 constexpr uint64_t kCongestedMs = 300;
 constexpr int kMaxBadLinks = 64;
-// It is counted in election timeouts. A host that seldom writes must forget its fast syncs before PD
-// blames a busier one for a slowness that all disks have.
+constexpr size_t kPaddingBytes = 1600;
+// It is counted in election timeouts. A host that seldom writes must forget its fast syncs before
+// PD blames a busier one for a slowness that all disks have.
 constexpr uint64_t kSyncMemory = 8;
 constexpr size_t kMinSyncSamples = 5;
 constexpr size_t kMaxSyncSamples = 7;
@@ -35,6 +41,16 @@ uint64_t LowerMedian(std::vector<uint64_t>& values) {
   const auto middle = values.begin() + (std::ssize(values) - 1) / 2;
   std::nth_element(values.begin(), middle, values.end());
   return *middle;
+}
+
+// It then needs a full packet, also between zones, where it is compressed. So a wrong MTU shows
+// before a leader depends on the link, and for as long as it lasts.
+void Pad(liveness::v1::Probe& probe) {
+  constexpr int kPaddingField = 15;
+  env::Random random(static_cast<uint64_t>(probe.sent_us()));
+  std::string& padding =
+      *probe.GetReflection()->MutableUnknownFields(&probe)->AddLengthDelimited(kPaddingField);
+  while (padding.size() < kPaddingBytes) PutBigEndian64(padding, random.Next());
 }
 
 }  // namespace
@@ -215,18 +231,21 @@ std::vector<net::Envelope> HealthMonitor::MakeProbes(int64_t now_us) const {
   probe.set_started_us(WholeMicros(started_at_.time_since_epoch()));
   *probe.mutable_symptoms() = symptoms_;
   for (const auto& [id, partner] : partners_) {
-    const bool is_bad = partner.blocked_for >= config_->election_timeout_ticks ||
-                        partner.present_delay_ms > kCongestedMs / kClearlyBetter;
+    const bool is_bad =
+        std::max(partner.blocked_for, partner.silent_for) >= config_->election_timeout_ticks ||
+        partner.present_delay_ms > kCongestedMs / kClearlyBetter;
     if (!is_bad || probe.bad_links_size() == kMaxBadLinks) continue;
     liveness::v1::Link& link = *probe.add_bad_links();
     link.set_to(id.value());
     link.set_delay_ms(partner.present_delay_ms);
+    link.set_silent_ms(MillisOf(partner.silent_for));
     link.set_blocked_ms(MillisOf(partner.blocked_for));
   }
   std::vector<net::Envelope> probes;
   for (const bool is_beside_entries : {false, true}) {
     if (is_beside_entries && tick_ / config_->heartbeat_ticks % 2 == 0) break;
     probe.set_is_beside_entries(is_beside_entries);
+    if (is_beside_entries) Pad(probe);
     for (const auto& [id, partner] : partners_) {
       const Lane& lane = partner.lanes[is_beside_entries];
       probe.set_echo_us(lane.sent_us);

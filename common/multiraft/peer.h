@@ -167,6 +167,8 @@ class Peer final : public PeerHandle {
     uint64_t tick = 0;
     uint32_t count = 0;
   } resigned_;
+  // The last append that a narrow link would take seconds for ends here.
+  Index large_append_;
   // As leader.
   struct {
     // Followers should know that this index is committed before the next heartbeat: a read waits

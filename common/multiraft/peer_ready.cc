@@ -11,6 +11,8 @@
 namespace flotilla::multiraft {
 namespace {
 
+bool IsLarge(const raft::Entry& entry) { return entry.data.size() >= 64 << 10; }
+
 bool HoldsConfChange(const std::vector<raft::Entry>& entries) {
   return std::any_of(entries.begin(), entries.end(), [](const raft::Entry& entry) {
     return entry.type == raft::EntryType::kConfChange;
@@ -178,6 +180,7 @@ void Peer::HandleAppend(raft::LogAppend append) {
   // Messages alone would pile up behind a hung write. They may be lost, and that write has the same
   // token.
   if (!writes && env_->IsLogStalled()) return;
+  if (std::ranges::any_of(append.entries, IsLarge)) large_append_ = append.entries.back().index;
   PersistedAppend done{.region_id = region_id_,
                        .incarnation = incarnation_,
                        .token = append.token,

@@ -74,6 +74,39 @@ TEST_F(ClientDeadlinesTest, TimestampsFollowTheSuccessorOfAFrozenLeader) {
 
 using ResignationTest = TimedClientTest;
 
+TEST_F(ResignationTest, ALeaderWhoseEntriesAreLostAgainResignsAsSoonAsBefore) {
+  StoreNode& victim = Leader();
+  const store::RegionViewPtr view = cluster_.Led().front();
+  const auto leads = [&] { return view->peer->leader.load() == view->self.id(); };
+  for (int round = 0; round < 3; ++round) {
+    cluster_.network().SetFilter([id = victim.id()](const net::Envelope& envelope) {
+      const raft::MessageBody& body = envelope.message.body;
+      return envelope.from_store != id || !(std::holds_alternative<raft::AppendRequest>(body) ||
+                                            std::holds_alternative<raft::AppendResponse>(body));
+    });
+    raw().PutAsync("k", "stuck", {}, [](const absl::Status&) {});
+    ASSERT_TRUE(cluster_.world().RunUntil([&] { return !leads(); }, seconds(3))) << round;
+    cluster_.network().SetFilter(nullptr);
+    cluster_.world().RunFor(seconds(5));
+    Leader().core().host().TransferLeadership(view->region.id(), PeerId(view->self.id()), nullptr);
+    ASSERT_TRUE(cluster_.world().RunUntil(leads, seconds(1))) << round;
+  }
+}
+
+// The leader of PD does not need that link.
+TEST_F(ResignationTest, ACutBetweenTwoFollowersOfPdIsAFailure) {
+  std::vector<std::string> followers;
+  for (const auto& node : cluster_.pd()) {
+    if (node.get() != cluster_.PdLeader()) followers.push_back(node->host());
+  }
+  cluster_.Cut(followers.at(0), followers.at(1));
+  cluster_.world().RunFor(seconds(5));
+  const liveness::v1::HealthReport report = cluster_.PdLeader()->Leading()->cluster.Health();
+  ASSERT_EQ(report.findings_size(), 1);
+  EXPECT_EQ(report.findings(0).cause(), "link_cut");
+  EXPECT_TRUE(report.findings(0).is_failure());
+}
+
 TEST_F(ResignationTest, TheLeaseEndsBeforeTheSuccessorLeads) {
   ASSERT_TRUE(Put("value").ok());
   StoreNode& old = Leader();

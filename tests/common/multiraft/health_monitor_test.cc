@@ -98,6 +98,20 @@ TEST_F(HealthMonitorTest, FastSyncsAreForgottenWithinSecondsOfTheLastWrite) {
   EXPECT_EQ(one_.monitor.Report().symptoms().sync_us(), 0u);
 }
 
+TEST_F(HealthMonitorTest, OnlyProbesBesideEntriesNeedAFullPacket) {
+  Ticks(12);
+  ASSERT_FALSE(on_the_way_.empty());
+  int large = 0;
+  for (int tick = 0; tick < 12; ++tick, Ticks(1)) {
+    for (const auto& [when, probe] : on_the_way_) {
+      const bool is_large = probe.context.size() > 1500;
+      EXPECT_EQ(is_large, std::holds_alternative<raft::AppendResponse>(probe.message.body));
+      large += is_large;
+    }
+  }
+  EXPECT_GT(large, 0);
+}
+
 TEST_F(HealthMonitorTest, ReadsThatDoNotEndAreAStall) {
   one_.readings.readers = {true, 0};
   Ticks(25);
