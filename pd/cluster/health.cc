@@ -104,17 +104,9 @@ void MarkFailures(const std::vector<HealthFinding>& findings, StoreMap& stores) 
   }
 }
 
-// Both ends must complain, because one of them may only have restarted.
 std::optional<Ailment> AilmentOfLink(const liveness::v1::Link& there,
                                      const liveness::v1::Link& back, uint64_t usual_delay_ms) {
-  if (std::min(there.silent_ms(), back.silent_ms()) >= kFailureMs)
-    return Ailment{"link_cut", fmt::format("and store {} do not reach each other", there.to()),
-                   true};
-  if (std::min(there.blocked_ms(), back.blocked_ms()) >= kFailureMs) {
-    return Ailment{"link_blocked",
-                   fmt::format("and store {} exchange heartbeats but no entries", there.to()),
-                   true};
-  }
+  if (auto broken = FindBrokenLink(there, back, fmt::format("store {}", there.to()))) return broken;
   const uint64_t delay_ms = std::min(there.delay_ms(), back.delay_ms());
   if (delay_ms < kSlowLinkMs || delay_ms / kOutlierFactor < usual_delay_ms) return std::nullopt;
   return Ailment{"link_slow",
@@ -158,6 +150,16 @@ std::map<uint64_t, Ailment> FindOutliers(const std::map<uint64_t, const Symptoms
     }
   }
   return outliers;
+}
+
+std::optional<Ailment> FindBrokenLink(const liveness::v1::Link& there,
+                                      const liveness::v1::Link& back, const std::string& other) {
+  if (std::min(there.silent_ms(), back.silent_ms()) >= kFailureMs) {
+    return Ailment{"link_cut", fmt::format("and {} do not reach each other", other), true};
+  }
+  if (std::min(there.blocked_ms(), back.blocked_ms()) < kFailureMs) return std::nullopt;
+  return Ailment{"link_blocked", fmt::format("and {} exchange heartbeats but no entries", other),
+                 true};
 }
 
 std::optional<Ailment> FindGraveAilment(const Symptoms& symptoms) {

@@ -31,6 +31,11 @@ struct Ailment {
 std::map<uint64_t, Ailment> FindOutliers(
     const std::map<uint64_t, const liveness::v1::Symptoms*>& servers);
 
+// Both ends must complain, because one of them may only have restarted. `other` names the far end
+// of `there`.
+std::optional<Ailment> FindBrokenLink(const liveness::v1::Link& there,
+                                      const liveness::v1::Link& back, const std::string& other);
+
 // A thread that has stalled, or a disk that is too slow, whatever the server's peers do. This alone
 // makes no outlier, because the leaders may be no better off elsewhere.
 std::optional<Ailment> FindGraveAilment(const liveness::v1::Symptoms& symptoms);

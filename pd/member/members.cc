@@ -76,6 +76,31 @@ void Members::OnHeard(PeerId id, env::Instant now) {
   contacts_[id].heard = now;
 }
 
+void Members::OnProbe(PeerId from, liveness::v1::Probe probe) {
+  MutexLock lock(mutex_);
+  contacts_[from].probe = std::move(probe);
+}
+
+liveness::v1::Link Members::LinkOf(PeerId from, PeerId to) const {
+  MutexLock lock(mutex_);
+  const auto contact = contacts_.find(from);
+  if (contact == contacts_.end()) return {};
+  for (const liveness::v1::Link& link : contact->second.probe.bad_links()) {
+    if (link.to() == to.value()) return link;
+  }
+  return {};
+}
+
+void Members::SetFailing(std::set<PeerId> ids) {
+  MutexLock lock(mutex_);
+  failing_ = std::move(ids);
+}
+
+std::set<PeerId> Members::failing() const {
+  MutexLock lock(mutex_);
+  return failing_;
+}
+
 void Members::OnElected(env::Instant now) {
   MutexLock lock(mutex_);
   elected_ = now;

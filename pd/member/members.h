@@ -10,6 +10,7 @@
 
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -20,6 +21,7 @@
 #include "common/engine/kv_engine.h"
 #include "common/env/clock.h"
 #include "common/raft/types.h"
+#include "flotilla/liveness.pb.h"
 #include "pd/meta/member.h"
 
 namespace flotilla::pd {
@@ -56,6 +58,12 @@ class Members {
   // This member leads, and all live members will answer it.
   void OnElected(env::Instant now);
   bool IsAnswering(PeerId id, env::Instant now) const;
+  void OnProbe(PeerId from, liveness::v1::Probe probe);
+  // As of the last probe of `from`. It has no figures if the link is good.
+  liveness::v1::Link LinkOf(PeerId from, PeerId to) const;
+  // Those with a failure in the health report.
+  void SetFailing(std::set<PeerId> ids);
+  std::set<PeerId> failing() const;
   // Has it led long enough to judge other members by missing responses?
   bool HasListened(env::Instant now) const;
 
@@ -95,6 +103,7 @@ class Members {
   struct Contact {
     std::optional<Member> told;
     std::optional<env::Instant> heard;
+    liveness::v1::Probe probe;
     size_t attempts = 0;
     Release floor = kOldestClusterVersion;
   };
@@ -106,6 +115,7 @@ class Members {
   const engine::KvEngine* const engine_;
   mutable Mutex mutex_;
   std::map<PeerId, Contact> contacts_ ABSL_GUARDED_BY(mutex_);
+  std::set<PeerId> failing_ ABSL_GUARDED_BY(mutex_);
   env::Instant elected_ ABSL_GUARDED_BY(mutex_);
   Release raised_floor_ ABSL_GUARDED_BY(mutex_) = kOldestClusterVersion;  // As the leader.
 };

@@ -132,6 +132,7 @@ MemberGroup GroupOf(const raft::NodeStatus& leader, const Members& members, env:
   MemberGroup group;
   group.conf_state = leader.conf_state;
   group.is_young = !members.HasListened(now);
+  group.failing = members.failing();
   for (const PeerId peer : PeersOf(leader.conf_state)) {
     if (const auto member = members.Find(peer)) group.names[peer] = member->name;
     if (members.IsAnswering(peer, now)) group.answering.insert(peer);

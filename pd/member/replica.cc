@@ -128,7 +128,16 @@ absl::Status Replica::Join() {
   return absl::OkStatus();
 }
 
-void Replica::Step(net::Envelope envelope) { host_->Step(std::move(envelope)); }
+void Replica::Step(net::Envelope envelope) {
+  if (net::IsProbe(envelope)) {
+    const std::string_view bytes = envelope.context.view();
+    liveness::v1::Probe probe;
+    if (probe.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
+      members_.OnProbe(PeerId(envelope.from_store.value()), std::move(probe));
+    }
+  }
+  host_->Step(std::move(envelope));
+}
 
 void Replica::TransferLeadershipAway() {
   Inspect([this](absl::StatusOr<multiraft::GroupStatus> status) {
@@ -200,18 +209,31 @@ std::vector<HealthFinding> Replica::JudgeMembers() {
   const env::Instant now = deps_.clock->Now();
   std::erase_if(outliers,
                 [&](const auto& one) { return !slowness_.Counts(one.second, now, one.first); });
+  std::set<PeerId> failing;
+  const auto report = [&](uint64_t id, const Ailment& ailment) {
+    const std::optional<Member> member = members_.Find(PeerId(id));
+    if (!member.has_value()) return;
+    findings.push_back(ailment.Of("PD member " + member->name, member->address));
+    if (ailment.is_failure) failing.insert(member->id);
+  };
   for (const auto& [id, ailment] : outliers) {
     servers.erase(id);
-    const std::optional<Member> member = members_.Find(PeerId(id));
-    if (!member.has_value()) continue;
-    findings.push_back(ailment.Of("PD member " + member->name, member->address));
+    report(id, ailment);
   }
   for (const auto& [id, symptoms] : servers) {
     const std::optional<Ailment> grave = FindGraveAilment(*symptoms);
-    if (!grave.has_value() || !slowness_.Counts(*grave, now, id, id)) continue;
-    if (const std::optional<Member> member = members_.Find(PeerId(id)))
-      findings.push_back(grave->Of("PD member " + member->name, member->address));
+    if (grave.has_value() && slowness_.Counts(*grave, now, id, id)) report(id, *grave);
+    // The leader works without a link between two followers, but they could not replace it.
+    for (auto other = servers.upper_bound(id); other != servers.end(); ++other) {
+      const std::optional<Member> member = members_.Find(PeerId(other->first));
+      if (id == self || other->first == self || !member.has_value()) continue;
+      const auto broken = FindBrokenLink(
+          members_.LinkOf(PeerId(id), member->id), members_.LinkOf(member->id, PeerId(id)),
+          absl::StrCat("PD member ", member->name, " at ", member->address));
+      if (broken.has_value()) report(id, *broken);
+    }
   }
+  members_.SetFailing(std::move(failing));
   if (!outliers.contains(self) || servers.empty() || now < next_hand_over_) return findings;
   next_hand_over_ = now + kHandOverInterval;
   LOG_WARN("PD leader: handing over, because this member {}", outliers.at(self).text);

@@ -33,10 +33,21 @@ absl::Status CheckMajority(const MemberGroup& group, const raft::ConfChange& cha
   if (!changed.ok()) return changed.status();
   const std::vector<PeerId>& voters = changed->conf_state.voters;
   std::vector<std::string> silent;
+  std::vector<std::string> failing;
   for (const PeerId voter : voters) {
-    if (!group.answering.contains(voter)) silent.push_back(NameIn(group, voter));
+    if (!group.answering.contains(voter)) {
+      silent.push_back(NameIn(group, voter));
+    } else if (group.failing.contains(voter)) {
+      failing.push_back(NameIn(group, voter));
+    }
   }
-  if ((voters.size() - silent.size()) * 2 > voters.size()) return absl::OkStatus();
+  if ((voters.size() - silent.size() - failing.size()) * 2 > voters.size()) return absl::OkStatus();
+  if (!failing.empty()) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("the remaining members would have no majority, because `flotilla status` "
+                     "reports a failure of ",
+                     absl::StrJoin(failing, " and ")));
+  }
   if (group.is_young) {
     return absl::UnavailableError("PD's leader has not received a message from every member yet");
   }

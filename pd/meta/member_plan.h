@@ -29,6 +29,8 @@ struct MemberGroup {
   std::map<PeerId, std::string> names;
   // Members that the leader has received messages from lately, and itself.
   std::set<PeerId> answering;
+  // Those with a failure in the health report.
+  std::set<PeerId> failing;
   // Learners that answer and hold nearly all of the log.
   std::set<PeerId> ready;
   // The leader was elected too recently to judge members by missing responses.

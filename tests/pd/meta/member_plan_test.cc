@@ -33,6 +33,13 @@ std::vector<PeerId> VotersAfter(const MemberGroup& group, const raft::ConfChange
   return changed.ok() ? changed->conf_state.voters : std::vector<PeerId>();
 }
 
+TEST(MemberPlanTest, AMemberWithAFailureCountsForNoMajority) {
+  MemberGroup group = GroupWith(3, 0);
+  group.failing = {PeerId(3)};
+  EXPECT_TRUE(absl::IsFailedPrecondition(PlanRemoval(group, PeerId(2)).status()));
+  EXPECT_EQ(PlanRemoval(group, PeerId(3)).status(), absl::OkStatus());
+}
+
 TEST(MemberPlanTest, LearnersGetVotesUntilTheNumberIsOdd) {
   struct Case {
     uint64_t voters, learners, after;
