@@ -5,6 +5,13 @@
 namespace flotilla::store {
 namespace {
 
+// It adds no data, so a full disk or a spent quota must not cost its sender a lock.
+bool RenewsLease(const kvrpcpb::RawCASRequest& request) {
+  constexpr size_t kMaxLeaseBytes = 1024;
+  return request.ttl() != 0 && !request.previous_not_exist() &&
+         request.value().size() <= kMaxLeaseBytes && request.value() == request.previous_value();
+}
+
 void AddRawReads(KvApi* api, Methods& methods) {
   methods.Add(&KvApi::RawGet, api,
               {"tikvpb.Tikv/RawGet", kApplications, WorkClass::kRead, ItsKey<auth::kRead>});
@@ -43,7 +50,7 @@ void AddRawWrites(KvApi* api, Methods& methods) {
       &KvApi::RawCompareAndSwap, api,
       {"tikvpb.Tikv/RawCompareAndSwap", kApplications, WorkClass::kWrite, ItsKey<auth::kWrite>,
        [](auto& request, auto& audit) { audit.Write("compare-and-swap", request.key()); },
-       [](auto& request) { return !request.delete_(); }});
+       [](auto& request) { return !request.delete_() && !RenewsLease(request); }});
   methods.Add(&KvApi::RawDelete, api,
               {"tikvpb.Tikv/RawDelete", kApplications, WorkClass::kWrite, ItsKey<auth::kWrite>,
                [](auto& request, auto& audit) { audit.Write("delete", request.key()); }});

@@ -14,6 +14,7 @@ namespace {
 
 // The resolution of timeouts and expiries, and the time in which a waiter learns of a new leader.
 constexpr env::Duration kLockSweepInterval = std::chrono::milliseconds(50);
+constexpr env::Duration kDeputyDelay = std::chrono::milliseconds(200);
 
 }  // namespace
 
@@ -84,7 +85,12 @@ void LockApi::OnReleased(const std::string& engine_key) {
   {
     MutexLock lock(mutex_);
     ++releases_;
-    while (auto node = waiters_.extract(engine_key)) ended.insert(std::move(node));
+    // Only one waiter can get the lock. The next one follows soon, in case the first has died.
+    auto [first, end] = waiters_.equal_range(engine_key);
+    if (first != end) ended.insert(waiters_.extract(first++));
+    if (first != end) {
+      first->second.until = std::min(first->second.until, store_.clock->Now() + kDeputyDelay);
+    }
   }
   Answer(std::move(ended));
 }

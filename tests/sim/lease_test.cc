@@ -156,6 +156,24 @@ TEST_F(LeaseStepsTest, AWaiterGetsTheLockWithinRoundTripsOfItsRelease) {
   }
 }
 
+TEST_F(LeaseStepsTest, AReleaseWakesOneOfManyWaiters) {
+  const std::shared_ptr<Lease> held = Take(0, seconds(600)).value();
+  std::vector<Outcome> waiters(20);
+  for (Outcome& one : waiters) Begin(1, seconds(600), seconds(2), one);
+  RunFor(std::chrono::milliseconds(500));
+  const auto reads = [this] {
+    uint64_t keys = 0;
+    for (const store::RegionViewPtr& view : cluster_.Led()) keys += view->peer->traffic.keys_read;
+    return keys;
+  };
+  const uint64_t before = reads();
+  held->Release([](const absl::Status&) {});
+  RunFor(std::chrono::milliseconds(500));
+  EXPECT_LT(reads() - before, 10u);
+  RunFor(seconds(3));
+  EXPECT_EQ(std::ranges::count_if(waiters, [](const Outcome& one) { return one.value().ok(); }), 1);
+}
+
 TEST_F(LeaseStepsTest, ALeaseOutlastsSlowRenewals) {
   const std::shared_ptr<Lease> held = Take(0, seconds(3)).value();
   // A renewal takes longer than a fifth of the lease.

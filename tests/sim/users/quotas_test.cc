@@ -3,6 +3,7 @@
 #include <vector>
 
 #include "absl/strings/str_format.h"
+#include "client/sdk/lease_contender.h"
 #include "common/errors/errors.h"
 #include "pd/api/audit.h"
 #include "tests/sim/users/users_cluster.h"
@@ -162,6 +163,18 @@ TEST_F(QuotasTest, ASizeIsExceededBySecondsOfWritesAndRecoversByItself) {
   RunFor(seconds(8));
   Write("a", 10);
   EXPECT_GT(RateOver(seconds(1)), 0);
+}
+
+TEST_F(QuotasTest, ASpentSizeCostsNoLease) {
+  std::shared_ptr<client::Lease> lease;
+  client::AcquireLease(static_cast<client::Core*>(app_->raw().core()), {"lock", seconds(10), {}},
+                       [&](auto acquired) { lease = acquired.value(); });
+  ASSERT_TRUE(RunUntil([&] { return lease != nullptr; }));
+  SetQuota("size_bytes: 100000 requests_per_second: 50");
+  Write("a", 1'000'000);
+  ASSERT_TRUE(RunUntil([this] { return !refusals_.empty(); }));
+  RunFor(seconds(30));
+  EXPECT_GT(lease->Left(), env::Duration::zero());
 }
 
 TEST_F(QuotasTest, AFullDiskTakesWhatFreesSpace) {

@@ -28,7 +28,7 @@ struct LockOptions {
   // From 1 s to a day. The default outlasts the failure of a server.
   std::chrono::seconds lease{10};
   // For so long it waits for the lock or for the cluster, and less than a second more. Zero: it
-  // tries once, within the client's timeout. A release wakes all waiters, in no order.
+  // tries once, within the client's timeout. Waiters are not served in order.
   std::chrono::milliseconds wait{0};
 };
 
@@ -37,6 +37,7 @@ class LeaseLock {
  public:
   // `key` is a raw key that nothing else writes. Aborted: the lock is held, by the process that the
   // message names. After a failure the client deletes its claim, as soon as the cluster answers.
+  // If the client is destroyed first, the claim lasts for up to a lease.
   static absl::StatusOr<LeaseLock> Acquire(RawClient& client, const std::string& key,
                                            const LockOptions& options = {}) {
     return internal::WaitFor<absl::StatusOr<LeaseLock>>(
