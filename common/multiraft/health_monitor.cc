@@ -14,6 +14,7 @@ namespace {
 
 constexpr uint64_t kPdPatienceMs = 3000;
 constexpr uint64_t kCongestedMs = 300;
+constexpr uint64_t kLateMs = kCongestedMs / kClearlyBetter;
 constexpr int kMaxBadLinks = 64;
 constexpr size_t kPaddingBytes = 1600;
 // It is counted in election timeouts. A host that seldom writes must forget its fast syncs before
@@ -175,7 +176,7 @@ void HealthMonitor::MeasureLinks() {
     lower(blocked_for, partner.blocked_for);
     // The link to a new or a busy partner has not shown that it is good.
     if (partner.round_trips_us.size() >= kPresentRoundTrips && !partner.symptoms.is_busy()) {
-      lower(delay_ms, partner.delay_ms);
+      lower(delay_ms, std::max<uint64_t>(partner.delay_ms, 1));
     }
   }
   symptoms_.set_delay_ms(delay_ms.value_or(0));
@@ -233,7 +234,7 @@ std::vector<net::Envelope> HealthMonitor::MakeProbes(int64_t now_us) const {
   for (const auto& [id, partner] : partners_) {
     const bool is_bad =
         std::max(partner.blocked_for, partner.silent_for) >= config_->election_timeout_ticks ||
-        partner.present_delay_ms > kCongestedMs / kClearlyBetter;
+        partner.present_delay_ms > kLateMs;
     if (!is_bad || probe.bad_links_size() == kMaxBadLinks) continue;
     liveness::v1::Link& link = *probe.add_bad_links();
     link.set_to(id.value());
@@ -285,8 +286,12 @@ void HealthMonitor::OnProbe(const net::Envelope& envelope, env::Instant now) {
   const bool is_first = std::exchange(lane.echo_us, probe.echo_us()) == 0;
   partner.silent_for = 0;
   const int64_t elapsed_us = now_us - probe.echo_us();
+  const uint64_t late_ms = std::max(symptoms_.delay_ms(), partner.symptoms.delay_ms());
   if (probe.is_beside_entries()) {
     partner.blocked_for = 0;
+  } else if (partner.round_trips_us.size() < kPresentRoundTrips && late_ms > kLateMs) {
+    // A link that begins while all others of one end are late would take that for its best time.
+    partner.delay_ms = partner.present_delay_ms = late_ms;
   } else if (!is_first) {
     // Entries would add the time of their queue, and the first echo may be for an earlier process.
     partner.AddRoundTrip(elapsed_us - std::clamp<int64_t>(probe.held_us(), 0, elapsed_us));

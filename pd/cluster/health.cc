@@ -62,8 +62,8 @@ std::optional<uint64_t> MedianOf(const std::map<uint64_t, const Symptoms*>& serv
   std::vector<uint64_t> figures;
   figures.reserve(servers.size());
   for (const auto& [id, symptoms] : servers) figures.push_back((symptoms->*figure)());
-  // A server that does not write has no fast disk to show.
-  if (figure == &Symptoms::sync_us) std::erase(figures, 0);
+  // A server that does not write has no fast disk to show, and one without partners no fast link.
+  if (figure == &Symptoms::sync_us || figure == &Symptoms::delay_ms) std::erase(figures, 0);
   if (figures.empty()) return std::nullopt;
   std::ranges::sort(figures);
   return figures[figures.size() / 2];

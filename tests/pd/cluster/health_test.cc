@@ -21,6 +21,7 @@ class HealthTest : public ::testing::Test {
       cluster_.PutStore(MakeStore(id));
       pings_[id].set_store_id(id);
       Of(id).set_sync_us(1000);
+      Of(id).set_delay_ms(1);
     }
     Pass(1);
   }
@@ -198,6 +199,13 @@ TEST_F(HealthTest, ALinkIsNamedOnceIfBothEndsComplain) {
   }
   EXPECT_THAT(Findings(), ElementsAre("store 1 link_cut"));
   EXPECT_THAT(Outliers(), IsEmpty());
+}
+
+TEST_F(HealthTest, StoresWithoutPartnersShowNoFastNetwork) {
+  AddStores(7);
+  for (uint64_t id = 1; id <= 7; ++id) Of(id).set_delay_ms(id <= 3 ? 400 : 0);
+  Pass(SlownessFilter::kSeconds + 1);
+  EXPECT_THAT(Findings(), IsEmpty());
 }
 
 TEST_F(HealthTest, ASlowStoreDoesNotHideItsCutLink) {
