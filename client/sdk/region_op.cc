@@ -204,10 +204,12 @@ void RegionOp::Repair(Reaction& reaction) {
       if (++failed_peers_ >= region_->route().peers.size()) ForgetRegion();
       return;
     case Reaction::Repair::kReplace: {
-      // A store that has not yet applied the change that PD reported is behind: wait for it.
+      // A store that has not applied the change that PD reported is behind, perhaps for good. The
+      // next peer names the leader.
       for (const RegionRoute& known : reaction.regions) {
         if (known.id == region_->id() && known.epoch.IsOlderThan(region_->epoch())) {
           reaction.backoff = BackoffKind::kRegionMiss;
+          region_->SwitchFrom(target_.id);
           return;
         }
       }

@@ -118,6 +118,19 @@ TEST_F(FaultsTest, AStoreThatIsBehindIsWaitedForAndTheNewerRouteKept) {
   EXPECT_GT(harness_.elapsed(), env::Duration::zero());
 }
 
+// It may apply nothing any more, and has then resigned.
+TEST_F(FaultsTest, AStoreThatIsBehindIsNotAskedAgainBeforeTheNextPeer) {
+  cluster().Split("m");
+  ASSERT_TRUE(harness_.Put("k", "x").ok());
+  errorpb::Error error;
+  error.mutable_epoch_not_match()->add_current_regions()->set_id(
+      harness_.cache().Find(cluster().codec().ToRequestKey("k"))->id().value());
+  cluster().ClearRequests();
+  cluster().AddScript(1, error);
+  EXPECT_TRUE(harness_.Put("k", "new").ok());
+  EXPECT_THAT(cluster().requests(), ElementsAre("RawPut@1", "RawPut@2", "RawPut@1"));
+}
+
 TEST_F(FaultsTest, RegionNotFoundAsksPd) {
   errorpb::Error error;
   error.mutable_region_not_found()->set_region_id(1);
