@@ -199,6 +199,12 @@ void HealthJudge::OnPing(const liveness::v1::PingRequest& ping) {
   Record& record = records_[id];
   record.started_at_ms = ping.started_at_ms();
   record.health = ping.health();
+  if (record.health.links_size() != 1) return;
+  // If its only bad link is all that it has, the fault may be at either end.
+  Symptoms& symptoms = *record.health.mutable_symptoms();
+  if (symptoms.silent_ms() >= kFailureMs) symptoms.clear_silent_ms();
+  if (symptoms.blocked_ms() >= kFailureMs) symptoms.clear_blocked_ms();
+  if (symptoms.delay_ms() >= kSlowLinkMs) symptoms.clear_delay_ms();
 }
 
 void HealthJudge::Judge(StoreMap& stores, env::Instant now, std::vector<HealthFinding> findings) {

@@ -208,6 +208,18 @@ TEST_F(HealthTest, StoresWithoutPartnersShowNoFastNetwork) {
   EXPECT_THAT(Findings(), IsEmpty());
 }
 
+TEST_F(HealthTest, AStoreIsNotBlamedForItsOnlyLink) {
+  AddStores(5);
+  for (const auto& [from, to] : {std::pair(1, 2), std::pair(1, 3), std::pair(2, 1)}) {
+    liveness::v1::Link& link = *pings_[from].mutable_health()->add_links();
+    link.set_to(to);
+    link.set_blocked_ms(4000);
+    Of(from).set_blocked_ms(4000);
+  }
+  Pass(1);
+  EXPECT_THAT(Findings(), ElementsAre("store 1 entries_blocked"));
+}
+
 TEST_F(HealthTest, ASlowStoreDoesNotHideItsCutLink) {
   AddStores(3);
   Of(1).set_sync_us(30'000);
