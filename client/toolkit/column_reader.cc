@@ -68,8 +68,10 @@ bool HasDigitsOnlyBelowFirst(const std::vector<std::string>& lines) {
                      [&](const std::string& line) { return has_digit(line) || IsBlankLine(line); });
 }
 
-// As in "sku,price_2026" above "A1,5". `name` ends the first line.
-bool NamesColumnOfNumbers(std::string_view name, const std::vector<std::string>& lines) {
+// As in "sku,price_2026" above "A1,5". `fields` are those of the first line.
+bool NamesColumnOfNumbers(const Fields& fields, const std::vector<std::string>& lines) {
+  if (fields.size() < 2 || std::ranges::any_of(fields.front(), absl::ascii_isdigit)) return false;
+  const std::string_view name = fields.back();
   const auto ends_with_number = [](std::string_view line) {
     const std::string_view last = line.substr(line.find_last_of(",;\t") + 1);
     double number = 0;
@@ -165,7 +167,7 @@ class ColumnReader final : public RecordReader {
     if (sample_.lines.size() == 1 || !ttl_digits_.empty()) return false;
     if (NamesKeyAndValue(fields)) return may_be_dump_;
     if (may_be_dump_ || options_.form == ByteForm::kHex) return false;
-    if (fields.size() > 1 && NamesColumnOfNumbers(fields.back(), sample_.lines)) return true;
+    if (NamesColumnOfNumbers(fields, sample_.lines)) return true;
     const auto is_of_data = [](char c) { return absl::ascii_isdigit(c) || absl::ascii_iscntrl(c); };
     return HasOnlyWords(fields) || (std::ranges::none_of(absl::StrJoin(fields, ""), is_of_data) &&
                                     HasDigitsOnlyBelowFirst(sample_.lines));
