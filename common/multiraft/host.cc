@@ -43,7 +43,6 @@ class Host::Impl {
         tenant_(dependencies.tenant),
         log_engine_(dependencies.log_engine),
         kv_engine_(dependencies.kv_engine),
-        readers_(dependencies.readers),
         metrics_(*dependencies.metrics),
         slow_log_(config.slow_after),
         router_(config.raft_workers, config.inbox_capacity, config.max_received_bytes),
@@ -51,7 +50,9 @@ class Host::Impl {
         log_writer_(dependencies.log_engine, dependencies.clock, dependencies.fail_stop,
                     dependencies.metrics),
         ticker_(config.tick_interval, dependencies.clock,
-                [this, transport = dependencies.transport] { Tick(*transport); }),
+                [this, transport = dependencies.transport, readers = dependencies.readers] {
+                  Tick(*transport, readers ? readers() : StageState());
+                }),
         queue_lengths_(std::in_place, dependencies.metrics,
                        [this](metrics::Samples& samples) { DescribeQueues(samples); }) {
     env::Scheduler* scheduler = dependencies.scheduler;
@@ -151,9 +152,9 @@ class Host::Impl {
     uint64_t log_bytes = 0;  // What the log writer had written when the flush was noticed.
   };
 
-  void Tick(net::Transport& transport) {
+  void Tick(net::Transport& transport, const StageState& readers) {
     HealthMonitor::Readings readings{.log = {log_writer_.has_work(), log_writer_.syncs()},
-                                     .readers = readers_ ? readers_() : StageState(),
+                                     .readers = readers,
                                      .fastest_sync = log_writer_.TakeFastestSync(),
                                      .last_backlog = transport.last_backlog(),
                                      .wall_ms = clock_->WallMillis()};
@@ -212,7 +213,6 @@ class Host::Impl {
   Tenant* const tenant_;
   raftlog::LogEngine* const log_engine_;
   engine::KvEngine* const kv_engine_;
-  const std::function<StageState()> readers_;
   HostMetrics metrics_;
   HealthMonitor health_{&config_};
   env::SlowLog slow_log_;

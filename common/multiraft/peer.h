@@ -158,6 +158,7 @@ class Peer final : public PeerHandle {
     PeerId vote;
     // Differs from what was written by its commit index only.
     std::optional<raft::HardState> deferred;
+    Index last_large;  // The end of the last append for which a narrow link would take seconds.
   } writes_;
   // Ticks since a leader's last message; a peer that may have just answered one must not campaign.
   uint32_t ticks_since_leader_ = 0;
@@ -167,8 +168,6 @@ class Peer final : public PeerHandle {
     uint64_t tick = 0;
     uint32_t count = 0;
   } resigned_;
-  // The last append that a narrow link would take seconds for ends here.
-  Index large_append_;
   // As leader.
   struct {
     // Followers should know that this index is committed before the next heartbeat: a read waits

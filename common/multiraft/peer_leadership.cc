@@ -27,7 +27,8 @@ std::optional<Unfitness> Peer::unfitness() const {
   // If all links are narrow, a large entry blocks them under any leader. Each leader is therefore
   // more patient than the last time, until one lets the entry pass.
   const bool leads_again = node_->role() == raft::Role::kLeader && resigned_.term != node_->term();
-  const uint32_t doublings = leads_again && large_append_ > node_->commit() ? resigned_.count : 0;
+  const uint32_t doublings =
+      leads_again && writes_.last_large > node_->commit() ? resigned_.count : 0;
   const uint64_t patience_ms = 2 * handicap->election_timeout_ms << doublings;
   const auto store_of = [this](PeerId voter) { return StoreOf(voter); };
   return FindUnfitness(*handicap, node_->conf_state(), store_of, patience_ms);

@@ -180,7 +180,8 @@ void Peer::HandleAppend(raft::LogAppend append) {
   // Messages alone would pile up behind a hung write. They may be lost, and that write has the same
   // token.
   if (!writes && env_->IsLogStalled()) return;
-  if (std::ranges::any_of(append.entries, IsLarge)) large_append_ = append.entries.back().index;
+  if (std::ranges::any_of(append.entries, IsLarge))
+    writes_.last_large = append.entries.back().index;
   PersistedAppend done{.region_id = region_id_,
                        .incarnation = incarnation_,
                        .token = append.token,

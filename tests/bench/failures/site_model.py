@@ -92,7 +92,8 @@ class Site(contextlib.ExitStack):
         self.servers[name] = self._serve(name, host, program, f"--listen={address(host)}",
                                          f"--status-address={address(host, 2001)}", "--storage.reserve=0", *self.flags[name])
 
-    def start_cluster(self, regions: int = 0, tls: bool = False, store_flags: Iterable[str] = (), is_uneven: bool = False) -> None:
+    def start_cluster(self, regions: int = 0, tls: bool = False, store_flags: Iterable[str] = (),
+                      is_uneven: bool = False) -> None:
         """PD's leader is p1, and the stores lead equal shares."""
         certs = self.directory / "certs"
         if tls:

@@ -133,6 +133,8 @@ class JobsTest(unittest.TestCase):
                 moments.append(site.now())
             log = Job(site, self.addCleanup, "backup", "log", folder)
             log.reach(site.now())
+            await_that("the log has its backup", lambda: "backup-" not in str(site.cli("gc", "barrier", "list")) and
+                       any(one["state"] == "complete" for one in site.cli("backup", "list", folder)["backups"]))
             self.assertEqual(log.end(signal.SIGINT)[0], 0)
             return moments
 

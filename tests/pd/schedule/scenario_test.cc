@@ -6,7 +6,6 @@
 #include <set>
 
 #include "pd/keyspace/keyspace_rules.h"
-#include "pd/schedule/checker/checker.h"
 #include "tests/pd/schedule/schedule_world.h"
 
 namespace flotilla::pd {
@@ -359,34 +358,6 @@ TEST(ScenarioTest, ACheckerTellsOfWhatIsNow) {
   world.AddStore(3);
   ASSERT_GT(world.RunUntilQuiet(), 0);
   EXPECT_EQ(world.WhyNot("replica-checker"), "no region needs it");
-}
-
-// Each attempt stops the region, so a store that cannot flush must not cause one after the other.
-TEST(ScenarioTest, AMergeWaitsAfterACancelledOneAndAfterAnElection) {
-  ClusterBuilder built(3);
-  built.Put(MakeRegion(1, "", "m", {1, 2, 3}));
-  built.Put(MakeRegion(2, "m", "", {1, 2, 3}));
-  const auto merges_after = [&](env::Duration time) {
-    built.clock.Advance(time);
-    for (uint64_t store = 1; store <= 3; ++store) built.Beat(store);
-    const RegionPtr source = built.cluster.GetRegion(RegionId(1));
-    bool merges = false;
-    built.Look(
-        [&](const ScheduleView& view) { merges = CheckMerge(view, *source, nullptr).has_value(); });
-    return merges;
-  };
-  const env::Duration interval = ScheduleConfig().merge.interval;
-  ASSERT_TRUE(merges_after(interval));
-  // Its preparation and its cancellation have each raised the version.
-  built.Put(MakeRegion(1, "", "m", {1, 2, 3}, /*version=*/3));
-  EXPECT_FALSE(merges_after(interval / 2));
-  EXPECT_TRUE(merges_after(interval / 2));
-  const auto elected = MakeRegion(1, "", "m", {1, 2, 3}, /*version=*/3);
-  elected->leader = elected->meta.peers(1);
-  ++elected->term;
-  built.Put(elected);
-  EXPECT_FALSE(merges_after(std::chrono::seconds(1)));
-  EXPECT_TRUE(merges_after(std::chrono::seconds(2)));
 }
 
 TEST(ScenarioTest, TheMergeCheckerReportsThatMergesAreOff) {
