@@ -232,9 +232,11 @@ void Peer::Step(net::Envelope envelope, bool overloaded) {
   const bool accepted = delegate_->AcceptMessage(envelope);
   raft::Message& message = envelope.message;
   const auto* append = std::get_if<raft::AppendRequest>(&message.body);
-  // Its write would only wait behind the earlier one, and the sender repeats it.
+  // Its write would only wait behind the earlier one, and the sender repeats it. A brief stall
+  // drops nothing, because the leaders' windows bound the queue for so long.
   const bool waits_for_hung_log =
       env_->IsLogStalled() && writes_.under_way > 0 &&
+      env_->health.handicap->stall_ms >= 3 * env_->health.handicap->election_timeout_ms &&
       (append != nullptr || std::holds_alternative<raft::VoteRequest>(message.body));
   if (!accepted || message.to != peer_id_ || waits_for_hung_log ||
       (overloaded && append != nullptr && !append->entries.empty())) {
