@@ -117,7 +117,9 @@ class MemberCanStopCommand final : public WaitingCheck {
       one.set_is_leader(false);
     }
     liveness::v1::HealthReport health;
-    RETURN_IF_ERROR(admin.steering().Stores(&health).status());
+    // PD has no report before its first store has started.
+    const absl::Status asked = admin.steering().Stores(&health).status();
+    if (!absl::IsFailedPrecondition(asked)) RETURN_IF_ERROR(asked);
     return CanStop("PD member " + meant.member().name(),
                    toolkit::CheckMemberStop(members, health, meant.member().id()));
   }
