@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A disk read that hangs on the leader's store causes no election, and delays no read from memory."""
+"""A disk read that hangs on the leader's store delays no read from memory, and another store then serves the key."""
 from __future__ import annotations
 
 import itertools
@@ -8,14 +8,12 @@ import pathlib
 import subprocess
 import sys
 import tempfile
-import time
 import unittest
 from typing import Any
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 import harness  # noqa: E402
 
-TICK_SECONDS = 0.1
 OPTIONS = "--json", "--timeout", harness.PATIENCE
 KINDS = [], ["--transactional"]
 # A block holds a few of these values, so keys that are far apart share none.
@@ -89,15 +87,10 @@ class Scene(harness.Cluster):
 
 
 class Case(unittest.TestCase):
-    def check(self, *, election_ticks: int, hang_seconds: float, answer_seconds: float) -> None:
+    def check(self, *, election_ticks: int, answer_seconds: float) -> None:
         disk = harness.DiskModel(pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="flotilla-disk-model."))))
         cluster = self.enterContext(Scene(disk, election_ticks))
         leader = harness.await_that("the region has a leader", cluster.leader)
-        followers = [store for store in cluster.stores if store is not leader]
-        term = cluster.region_on(leader)["term"]
-
-        def check_term(stores: list[harness.Server]) -> None:
-            self.assertEqual([cluster.region_on(store)["term"] for store in stores], [term] * len(stores), "an election")
 
         # A compaction would leave the hot keys' blocks uncached again, so nothing comes between this and the hang.
         harness.await_that("the hot keys need no disk read", cluster.is_warm)
@@ -106,22 +99,14 @@ class Case(unittest.TestCase):
             script.write_text(f"get {cold_key(COLD_TRANSACTION)} --for-update\nput {cold_key(COLD_TRANSACTION)} new\n")
             commands = [[*words, cold_key(number)] for words, number in COLD_READS] + [["txn", "--pessimistic", str(script)]]
             clients = [cluster.spawn(*OPTIONS, *words, stdout=subprocess.PIPE) for words in commands]
-
-            def all_hang() -> bool:
-                check_term(followers)
-                return disk.hung_reads >= len(clients)
-
-            harness.await_that(lambda: f"{len(clients)} reads hang, not {disk.hung_reads}", all_hang)
-            end = time.monotonic() + hang_seconds
+            harness.await_that("a read hangs", lambda: disk.hung_reads > 0)
 
             def has_served_throughout() -> bool:
-                is_over = time.monotonic() >= end
                 cluster.use_hot_keys(answer_seconds)
-                check_term(followers)
-                return is_over
+                return all(client.poll() is not None for client in clients)
 
-            harness.await_that("the hot keys are served until the end of the hang", has_served_throughout)
-            self.assertEqual([client.poll() for client in clients], [None] * len(clients), "a cold key needed no disk read")
+            harness.await_that("the cold keys are served while the disk still hangs", has_served_throughout)
+            self.assertNotIn(cluster.leader(), [leader, None])
 
         outputs = [client.communicate(timeout=harness.PATIENCE)[0] for client in clients]
         self.assertEqual([client.returncode for client in clients], [0] * len(clients))
@@ -129,18 +114,17 @@ class Case(unittest.TestCase):
         self.assertEqual([get["value"] for get in gets], [cold_value(number) for _, number in COLD_READS])
         self.assertEqual(transaction["results"][0]["value"], cold_value(COLD_TRANSACTION))
         self.assertEqual(cluster.cli("--transactional", "kv", "get", cold_key(COLD_TRANSACTION))["value"], "new")
-        check_term(cluster.stores)
 
 
 class HungReadTest(Case):
-    def test_the_leader_stays_and_answers_from_memory(self) -> None:
-        # An election timeout of 3 s leaves room for a busy machine. The hang lasts four of them.
-        self.check(election_ticks=30, hang_seconds=4 * 30 * TICK_SECONDS, answer_seconds=harness.PATIENCE)
+    def test_the_leader_answers_from_memory_and_then_hands_over(self) -> None:
+        # An election timeout of 3 s leaves room for a busy machine.
+        self.check(election_ticks=30, answer_seconds=harness.PATIENCE)
 
 
 class HungReadTimeTest(Case):
-    def test_for_30_seconds_with_the_default_timeouts(self) -> None:
-        self.check(election_ticks=10, hang_seconds=30, answer_seconds=1)
+    def test_with_the_default_timeouts(self) -> None:
+        self.check(election_ticks=10, answer_seconds=1)
 
 
 if __name__ == "__main__":

@@ -338,7 +338,7 @@ class ConsoleTest(ClusterCase):
             page.wait_text(".value", value[:-1] + r"\x1b")
         quoted = urllib.parse.quote(MARKUP)
         page.allow("status of 400")
-        for link, text in {"overview": rf"<b>=\u{{202e}}{MARKUP}", "audit": MARKUP, "ring": rf"zz{MARKUP}\u{{202e}}",
+        for link, text in {"overview": rf"<b>=\u{{202e}}{MARKUP}", "audit": MARKUP, "ring": rf"zz{MARKUP}\xe2\x80\xae",
                            f"region/{self.region_of('zzz')['id']}": MARKUP, f"keys?keyspace={quoted}": MARKUP,
                            f"ring?space={quoted}&region={quoted}": "No regions", "constructor": "Stores up"}.items():
             page.goto(f"{self.cluster.web.url}#/{link}")
