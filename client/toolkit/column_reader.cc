@@ -77,7 +77,8 @@ bool NamesColumnOfNumbers(const Fields& fields, const std::vector<std::string>& 
     double number = 0;
     return absl::SimpleAtod(ToAbsl(last), &number) || IsBlankLine(line);
   };
-  return std::ranges::any_of(name, absl::ascii_isalpha) && !ends_with_number(name) &&
+  return std::ranges::any_of(name, absl::ascii_isalpha) &&
+         std::ranges::none_of(name, absl::ascii_iscntrl) && !ends_with_number(name) &&
          std::all_of(lines.begin() + 1, lines.end(), ends_with_number);
 }
 
