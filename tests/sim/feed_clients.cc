@@ -35,7 +35,8 @@ FeedClients::FeedClients(Cluster* cluster, testing::Tallies* tallies)
       random_(env::Random(cluster->plan().seed).Fork("feeds")),
       raw_keys_(NumberedKeys('h', 8)),
       reader_(Connect("reader")) {
-  const ClientNodeOptions options{LibraryOptionsIn(cluster_), 0, KeyspaceId(kHistoryBit + 1)};
+  // No keyspace that PD creates in a run gets this number.
+  const ClientNodeOptions options{LibraryOptionsIn(cluster_), 0, KeyspaceId(kHistoryBit + 800)};
   raw_ = std::make_unique<ClientNode>(&cluster_.world(), &cluster_.fabric(), "historian", options,
                                       env::Random(random_.Next()));
   CHECK_OK(raw_->Connect());
