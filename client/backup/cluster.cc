@@ -403,7 +403,8 @@ TaskOr<uint64_t> Cluster::SafePoint() {
 StatusTask Cluster::LearnTime() {
   const v1::GetJobsRequest request;
   CO_ASSIGN_OR_RETURN(const auto pd, co_await CallPd<v1::GetJobsResponse>(kGetJobs, request));
-  runtime_->SetWallTime(pd.agreed_ms() != 0 ? pd.agreed_ms() : pd.now_ms());
+  // Without a majority, the clock of PD's leader is no better than this one.
+  if (pd.agreed_ms() != 0) runtime_->SetWallTime(pd.agreed_ms());
   co_return absl::OkStatus();
 }
 
