@@ -49,10 +49,11 @@ class Host::Impl {
         flusher_(dependencies.kv_engine, config.truncate_interval, &metrics_),
         log_writer_(dependencies.log_engine, dependencies.clock, dependencies.fail_stop,
                     dependencies.metrics),
-        ticker_(config.tick_interval, dependencies.clock,
-                [this, transport = dependencies.transport, readers = dependencies.readers] {
-                  Tick(*transport, readers ? readers() : StageState());
-                }),
+        ticker_(
+            config.tick_interval, dependencies.clock,
+            [this, transport = dependencies.transport, readers = std::move(dependencies.readers)] {
+              Tick(*transport, readers ? readers() : StageState());
+            }),
         queue_lengths_(std::in_place, dependencies.metrics,
                        [this](metrics::Samples& samples) { DescribeQueues(samples); }) {
     env::Scheduler* scheduler = dependencies.scheduler;
@@ -233,7 +234,7 @@ class Host::Impl {
 Host::Host(const HostConfig& config, HostDependencies dependencies) {
   CHECK(config.raft_workers > 0 && config.apply_workers > 0);
   CHECK_GT(config.election_timeout_ticks, config.heartbeat_ticks);
-  impl_ = std::make_unique<Impl>(config, dependencies);
+  impl_ = std::make_unique<Impl>(config, std::move(dependencies));
 }
 
 Host::~Host() = default;

@@ -131,7 +131,7 @@ void LockApi::Stop() {
 }
 
 void LockApi::Answer(Waiters ended) {
-  for (auto& [key, waiter] : ended) std::move(waiter.done)(absl::OkStatus());
+  while (!ended.empty()) std::move(ended.extract(ended.begin()).mapped().done)(absl::OkStatus());
 }
 
 }  // namespace flotilla::store

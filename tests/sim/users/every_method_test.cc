@@ -31,7 +31,7 @@ constexpr std::array<std::string_view, 8> kWithoutKeys = {
     "error", "bookmark", "key_range"};
 
 // A new method of a store needs a rule for its keys, or a line here.
-constexpr std::array<std::string_view, 12> kNotForUsers = {"backup.Backup/",
+constexpr std::array<std::string_view, 13> kNotForUsers = {"backup.Backup/",
                                                            "flotilla.backup.v1.Backups/ChangeFence",
                                                            "flotilla.backup.v1.Backups/Import",
                                                            "flotilla.recovery.v1.",
