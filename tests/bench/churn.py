@@ -5,7 +5,7 @@ One PD member and three stores run under churn_load (`ninja -C build churn_load`
 regions merge after a minute instead of an hour. Each row has the lowest figures of its period, and of the stores the mean.
 The heap is the resident memory without memtables, the block cache and the cache of entries, which fill up to their own limits.
 
-The exit code is 1 if a heap or a count has grown by more than a tenth from the middle third of the run to the last.
+The exit code is 1 if a figure has grown by more than a tenth from the middle third of the run to the last.
 """
 from __future__ import annotations
 
@@ -25,8 +25,8 @@ MIB = 1 << 20
 PERIODS = 6
 MOST_GROWTH = 1.1
 CACHES = ("flotilla_engine_memtable_bytes", "flotilla_engine_block_cache_bytes", "flotilla_raft_entry_cache_bytes")
-# These include the caches, or the audit log, which takes 100 minutes of this load to reach its 5,000 changes.
-UNJUDGED = ("PD's memory, MiB", "store's memory, MiB", "copy of PD's metadata, KiB")
+# These include the caches, so they are shown and not judged.
+UNJUDGED = ("PD's memory, MiB", "store's memory, MiB")
 
 Figures = dict[str, float]
 
