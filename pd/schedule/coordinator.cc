@@ -249,6 +249,7 @@ void Coordinator::Patrol() {
   const size_t limit = directives_->config.patrol_batch;
   const std::vector<RegionPtr> to_cut = splits_.RegionsToCut(*parts_.cluster, limit);
   absl::btree_set<StoreId> lost;
+  absl::btree_set<StoreId> failing;
   splits_.WithKeys([&](const SplitBoundaries& borders, const SplitBoundaries& asked_for) {
     parts_.cluster->WithView([&](const ClusterView& cluster) {
       found.influence = parts_.operators->RemainingWithBudgets(cluster);
@@ -274,10 +275,12 @@ void Coordinator::Patrol() {
         const bool is_silent =
             store.IsDisconnected(cluster.now) && !store.IsReachedByPeers(cluster.now);
         if (is_silent || store.IsLost(cluster.now)) lost.insert(id);
+        if (store.has_failed || store.IsUnreachable(cluster.now)) failing.insert(id);
       }
     });
   });
   parts_.operators->GiveUpLostTargets(lost);
+  parts_.operators->GiveUpMergesOn(failing);
   if (patrolled_ == RegionId()) {
     for (const Checker& checker : AllCheckers()) log_.OnRound(checker.name);
   }

@@ -293,6 +293,20 @@ void OperatorController::GiveUpLostTargets(const absl::btree_set<StoreId>& lost)
   });
 }
 
+void OperatorController::GiveUpMergesOn(const absl::btree_set<StoreId>& failing) {
+  if (failing.empty()) return;
+  MutexLock lock(mutex_);
+  GiveUp(pdpb::CANCEL, [&failing](const Run& run) -> std::string {
+    const MergeInto* const merge = MergeOf(run.op);
+    if (merge == nullptr) return "";
+    for (const metapb::Peer& peer : merge->target.peers()) {
+      if (!failing.contains(StoreId(peer.store_id()))) continue;
+      return absl::StrCat("the merge needs store ", peer.store_id(), ", which fails");
+    }
+    return "";
+  });
+}
+
 void OperatorController::GiveUp(pdpb::OperatorStatus status,
                                 absl::FunctionRef<std::string(const Run&)> why) {
   // Erasing from a btree moves its neighbours, and partners end together.

@@ -90,6 +90,8 @@ class OperatorController {
   void ExpireOverdue();
   // Aborts operators that add a replica on a lost store: they cannot finish.
   void GiveUpLostTargets(const absl::btree_set<StoreId>& lost);
+  // Aborts the merges that need a replica on one of these stores: they would stop a region in vain.
+  void GiveUpMergesOn(const absl::btree_set<StoreId>& failing);
 
   bool HasOperator(RegionId region) const;
   // Would an operator of this priority be taken for the region?

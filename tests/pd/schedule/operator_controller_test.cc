@@ -122,7 +122,18 @@ TEST_F(OperatorControllerTest, AHigherPriorityTakesThePlaceOfALowerOne) {
   EXPECT_EQ(ended[0].reason, "replaced by asked");
 }
 
-// Both regions of a merge are kept from others, and end together.
+TEST_F(OperatorControllerTest, AMergeIsGivenUpWhenOneOfItsStoresFails) {
+  const auto source = MakeRegion(1, "", "m", {1, 2, 3});
+  const MergeInto merge{MakeRegion(2, "m", "", {1, 2, 3})->meta, {"", "m"}, source->version()};
+  ASSERT_TRUE(
+      controller_.Add(MakeOperator("merge-region", OperatorKind::kMerge, *source, {merge})).ok());
+  controller_.GiveUpMergesOn({StoreId(4)});
+  ASSERT_EQ(controller_.running_count(), 2u);
+  controller_.GiveUpMergesOn({StoreId(3)});
+  EXPECT_EQ(controller_.running_count(), 0u);
+  EXPECT_EQ(controller_.Status(RegionId(1))->reason, "the merge needs store 3, which fails");
+}
+
 TEST_F(OperatorControllerTest, ANewLeaderServesBeforeItIsToldToMerge) {
   const auto source = MakeRegion(1, "", "m", {1, 2, 3});
   const MergeInto merge{MakeRegion(2, "m", "", {1, 2, 3})->meta, {"", "m"}, source->version()};
@@ -137,6 +148,7 @@ TEST_F(OperatorControllerTest, ANewLeaderServesBeforeItIsToldToMerge) {
   EXPECT_TRUE(controller_.OnRegion(*source).has_value());
 }
 
+// Both regions of a merge are kept from others, and end together.
 TEST_F(OperatorControllerTest, AMergeEndsWithTheJoinedRange) {
   const RegionPtr source = MakeRegion(1, "", "m", {1});
   const RegionPtr target = MakeRegion(2, "m", "", {1}, 4);
