@@ -306,14 +306,4 @@ void GrpcTransport::Stop() {
   links_.clear();
 }
 
-void GrpcTransport::Forget(StoreId store_id) {
-  MutexLock lock(mutex_);
-  for (Lane lane = 0; lane <= shared_->options.replication_streams; ++lane) {
-    const auto found = links_.find({store_id, lane});
-    if (found == links_.end()) continue;
-    found->second->Close();
-    links_.erase(found);
-  }
-}
-
 }  // namespace flotilla::rpc

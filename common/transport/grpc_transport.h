@@ -72,8 +72,6 @@ class GrpcTransport final : public net::Transport {
 
   // Closes the streams to all stores; later messages are dropped.
   void Stop();
-  // Closes the streams to a store that is permanently gone.
-  void Forget(StoreId store_id);
   // For a server that started before its cluster had an id. Thread-safe.
   void SetClusterId(ClusterId id);
 

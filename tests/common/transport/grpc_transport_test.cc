@@ -410,17 +410,14 @@ TEST_F(GrpcTransportTest, AStreamThatMovesIsKept) {
   EXPECT_TRUE(unreachable_.Get().empty());
 }
 
-TEST_F(GrpcTransportTest, StopAndForgetCloseStreams) {
+TEST_F(GrpcTransportTest, StopClosesStreams) {
   StartReceiver(2);
   StartTransport();
   transport_->Send(Message(1, 2));
   ASSERT_TRUE(WaitForReceived(1));
-  transport_->Forget(StoreId(2));
-  transport_->Send(Message(2, 2));
-  ASSERT_TRUE(WaitForReceived(2)) << "a later message connects anew";
   transport_->Stop();
-  transport_->Send(Message(3, 2));
-  EXPECT_EQ(received_.Get().size(), 2u);
+  transport_->Send(Message(2, 2));
+  EXPECT_EQ(received_.Get().size(), 1u);
 }
 
 TEST_F(GrpcTransportTest, CompressesOnlyWhatGoesToAnotherZone) {
