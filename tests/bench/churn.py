@@ -2,7 +2,8 @@
 """Shows that memory and metadata reach a plateau while keyspaces, regions, leases and connections come and go.
 
 One PD member and three stores run under churn_load (`ninja -C build churn_load`). Options have their defaults, except that
-regions merge after a minute instead of an hour. Each row has the lowest figures of its period, and of the stores the mean.
+regions merge after a minute instead of an hour. The audit log is filled first, because the load would take 100 minutes for that.
+Each row has the lowest figures of its period, and of the stores the mean.
 The heap is the resident memory without memtables, the block cache and the cache of entries, which fill up to their own limits.
 
 The exit code is 1 if a figure has grown by more than a tenth from the middle third of the run to the last.
@@ -23,6 +24,7 @@ from harness import Cluster, Server, metrics, stop_on_sigterm  # noqa: E402
 
 MIB = 1 << 20
 PERIODS = 6
+AUDITED_CHANGES = 5000
 MOST_GROWTH = 1.1
 CACHES = ("flotilla_engine_memtable_bytes", "flotilla_engine_block_cache_bytes", "flotilla_raft_entry_cache_bytes")
 # These include the caches, so they are shown and not judged.
@@ -54,6 +56,12 @@ def sample(cluster: Cluster) -> Figures:
 
 def lowest(samples: list[Figures]) -> Figures:
     return {name: min(one[name] for one in samples) for name in samples[0]}
+
+
+def fill_audit_log(cluster: Cluster) -> None:
+    """The last change leaves the interval that the load needs."""
+    for change in range(AUDITED_CHANGES):
+        cluster.cli("config", "set", f"schedule.merge-interval={1 if change % 2 else 2}m")
 
 
 def run(cluster: Cluster, seconds: int) -> list[Figures]:
@@ -88,7 +96,7 @@ def main() -> int:
         parser.error("--minutes must be at least 2")
     stop_on_sigterm()
     with Cluster(stores=3) as cluster:
-        cluster.cli("config", "set", "schedule.merge-interval=1m")
+        fill_audit_log(cluster)
         periods = run(cluster, 60 * options.minutes)
     third = PERIODS // 3
     middle, last = ({name: statistics.mean(one[name] for one in part) for name in part[0]}
