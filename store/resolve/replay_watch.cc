@@ -27,8 +27,10 @@ absl::StatusOr<bool> ReplayWatch::IsDone(const engine::KvEngine& engine) {
       if (applied.index < end.index && applied.term <= end.term) return false;
     } else {
       // Either the replica was removed with its log, or its parent has yet to split again.
-      ASSIGN_OR_RETURN(const raftlog::GroupState group, log_->Load(region_id));
-      if (group.last.index != Index()) return false;
+      const absl::StatusOr<raftlog::GroupState> group = log_->Load(region_id);
+      if (absl::IsNotFound(group.status())) continue;
+      RETURN_IF_ERROR(group.status());
+      if (group->last.index != Index()) return false;
     }
   }
   return true;
