@@ -108,7 +108,8 @@ void MergeDriver::AdvanceSource(const Region& region, multiraft::PeerHandle& pee
     if (!has_yielded) {
       parts_.manager->MergeMoved(region.merge().other_id(), self_.region_id);
       if (flushed_ && !leads(peer)) TellReady(region, peer.node().leader());
-    } else if (leads(peer)) {
+    } else {
+      // Every replica does, because the link between the two leaders may be cut.
       parts_.manager->TellYielded(region);
     }
   }

@@ -186,6 +186,18 @@ TEST_F(MergeClusterTest, TheRightNeighbourGoesIntoTheLeftOneWhereverTheyAreLed) 
   ExpectAll("after");
 }
 
+// Found by flotilla-sim: the source stayed closed while the link between the two leaders was cut.
+TEST_F(MergeClusterTest, TheTargetLearnsOfTheYieldFromAnyReplica) {
+  Lead(child_, 1);
+  Lead(kParent, 2);
+  cluster_.network().SetFilter([](const net::Envelope& envelope) {
+    return envelope.region_id != kParent || envelope.from_store != StoreId(1) ||
+           envelope.context.empty();
+  });
+  Merge(child_, kParent);
+  EXPECT_TRUE(RunUntilMerged(child_, kParent));
+}
+
 TEST_F(MergeClusterTest, ItIsAMatterOfMillisecondsAndNobodyIsRefusedForGood) {
   const env::Instant start = cluster_.world().now();
   Merge(child_, kParent);
