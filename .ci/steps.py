@@ -83,6 +83,8 @@ LONG = [
     Step("cpu", "the servers' CPU for an operation against the previous release, in pairs",
          "tests/bench/pairs.py previous build --regions 1 256 --max-loss 5", f"{CODE} tests/bench/pairs.py", needs_build=True,
          is_alone=True),
+    Step("counts", "instructions, misses, allocations and messages for an operation against their record",
+         "tests/bench/counts/counts.py", f"{CODE} tests/bench/counts tests/sim tests/support tests/memory", needs_build=True),
     Step("asan", "AddressSanitizer and UBSan on the fast tests that asan-faults does not run",
          "tests/run --sanitize address --quick --without asan", TESTED_CODE),
     Step("asan-alone", "AddressSanitizer and UBSan on the fast tests that assert times",

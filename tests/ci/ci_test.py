@@ -337,7 +337,7 @@ class StepsTest(unittest.TestCase):
         self.assertEqual(affected("deploy/helm/flotilla/values.yaml"), {"kubernetes"})
         self.assertEqual(affected("common/raft/raft.cc"), {"seeds", "upgrade-all", "releases", "cases", "interop", "alone", "cpu",
                                                            "processes", "asan", "asan-alone", "asan-faults", "tsan",
-                                                           "tsan-alone"})
+                                                           "tsan-alone", "counts"})
 
     def test_the_inputs_of_all_long_steps_exist(self):
         for step in LONG:

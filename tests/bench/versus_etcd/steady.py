@@ -22,6 +22,7 @@ from typing import Iterator, Union
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent))
 import breakdown  # noqa: E402
+import peers  # noqa: E402
 from bench_docs import DOCS, build_kind, machine, write_docs  # noqa: E402
 from processes import (  # noqa: E402
     Etcd, Flotilla, SecureFlotilla, pids_of, run_client, split_evenly, usage_of, wait_until_quiet)
@@ -66,8 +67,10 @@ CASES = {
     "transfers": ("transfers, 100,000 accounts, 64 in flight", Case("bank", keys=100_000, clients=64)),
     "transfers-4": ("transfers, 4 regions", Case("bank", keys=100_000, clients=64, regions=4)),
     "transfers-1000": ("transfers, 1,000 regions", Case("bank", keys=100_000, clients=64, regions=1000)),
+    "transfers-10000": ("transfers, 10,000 regions", Case("bank", keys=100_000, clients=64, regions=10_000)),
     "reads": ("reads", Case("read")),
     "reads-1000": ("reads, 1,000 regions", Case("read", regions=1000)),
+    "reads-10000": ("reads, 10,000 regions", Case("read", regions=10_000)),
     "unary-writes": ("unary writes", Case(transport="unary")),
     "unary-reads": ("unary reads", Case("read", transport="unary")),
     "one-writer": ("one writer", Case(clients=1, warm_up=1, seconds=5)),
@@ -195,10 +198,13 @@ def compare(options: argparse.Namespace) -> None:
         rows[name] = (of_etcd[case.for_etcd()], measure(Flotilla.name, name, case, options))
     profile = breakdown.tables({CASES[name][0]: ours.parts for name, (_, ours) in rows.items()})
     print(f"\n{table(rows)}\n\n{profile}")
-    if not options.write_docs:
-        return
     by_regions = [(CASES[name][1].regions, pair) for name, pair in rows.items() if CASES[name][1].for_etcd() == Case()
                   and CASES[name][1].transport == "batch"]
+    if options.peers:
+        writes = {regions: peers.Writes(ours.rate, ours.cpu_us) for regions, (_, ours) in by_regions}
+        print(f"\nWrites a second / CPU us of the servers for each:\n\n{peers.compare(options.peers, writes, Case().seconds)}")
+    if not options.write_docs:
+        return
     curves = {system: [(float(regions), pair[side].rate) for regions, pair in by_regions]
               for side, system in enumerate(("etcd", "Flotilla"))}
     picture = plot("writes-by-regions", "regions", curves, "set logscale x")
@@ -228,10 +234,14 @@ def parse_options() -> argparse.Namespace:
     what.add_argument("--cases", nargs="+", choices=CASES, default=list(CASES), metavar="NAME", help=", ".join(CASES))
     what.add_argument("--minutes", type=int, help="writes for so long instead")
     parser.add_argument("--only", choices=("etcd", "flotilla"), help="measures one side, makes no table")
+    parser.add_argument("--peers", type=lambda text: pathlib.Path(text).resolve(), metavar="DIR",
+                        help="also runs DIR/dragonboat/run and DIR/floor/run for the cases of writes by regions")
     parser.add_argument("--write-docs", action="store_true", help="puts the table or the plot into docs/operating/benchmarks.md")
     options = parser.parse_args()
-    if options.only and (options.write_docs or options.minutes):
-        parser.error("--only excludes --write-docs and --minutes")
+    if options.only and (options.write_docs or options.minutes or options.peers):
+        parser.error("--only excludes --write-docs, --minutes and --peers")
+    if options.peers and (options.minutes or not all((options.peers / name / "run").exists() for name in ("dragonboat", "floor"))):
+        parser.error("--peers needs DIR/dragonboat/run and DIR/floor/run, and excludes --minutes")
     if options.write_docs and options.cases != list(CASES):
         parser.error("--write-docs needs all cases")
     if options.minutes is not None and options.minutes < 1:

@@ -10,6 +10,8 @@
 #include "common/base/status_macros.h"
 #include "common/engine/read_attempt.h"
 #include "common/pdclient/grpc_pd_client.h"
+#include "common/transport/grpc_transport.h"
+#include "common/transport/raft_receiver.h"
 #include "store/directory/bootstrap.h"
 #include "store/service/forwarding.h"
 #include "store/snapshot/grpc_snapshot.h"
@@ -76,6 +78,8 @@ struct StoreNode::Running {
   std::unique_ptr<env::FileLock> lock;
   std::unique_ptr<disk::DiskReserve> reserve;
   std::unique_ptr<store::GrpcSnapshotConnector> connector;
+  std::optional<rpc::GrpcTransport> transport;
+  std::optional<rpc::RaftReceiver> receiver;
   std::optional<WatchedLogEngine> log;
   std::optional<store::LiveOptions> live;
   std::unique_ptr<store::StoreCore> core;
@@ -102,7 +106,7 @@ absl::Status StoreNode::Start(env::Random random) {
   disk_->engine.SetFailStop(&running_->process);
   disk_->engine.SetCache(
       CacheOf(options_.disk, &running_->process.scheduler, random.Fork("cache")));
-  WatchCommitRecords(disk_->engine, place_.transactions);
+  if (!options_.is_measured) WatchCommitRecords(disk_->engine, place_.transactions);
   absl::Status status;
   try {
     status = Open(*running_, random);
@@ -161,8 +165,8 @@ absl::Status StoreNode::Open(Running& running, env::Random random) {
   dependencies.files = &disk_->files;
   dependencies.engine = &disk_->engine;
   running.log.emplace(id_, &disk_->log.engine(), place_.logs, &process);
-  dependencies.log_engine = &*running.log;
-  dependencies.transport = place_.network->TransportOf(id_);
+  dependencies.log_engine = options_.is_measured ? &disk_->log.engine() : &*running.log;
+  dependencies.transport = Connect(running, identity.cluster_id);
   dependencies.connector = running.connector.get();
   dependencies.pd = running.pd.get();
   dependencies.loop = &process.loop;
@@ -179,11 +183,26 @@ absl::Status StoreNode::Open(Running& running, env::Random random) {
       ->Bind(process.server);
   running.core->Bind(process.server);
   place_.fabric->Serve(host_, &process.server);
-  place_.network->SetHandler(id_, [core = running.core.get()](net::Envelope envelope) {
-    core->OnEnvelope(std::move(envelope));
-  });
   running.core->FollowPd();
   return absl::OkStatus();
+}
+
+net::Transport* StoreNode::Connect(Running& running, ClusterId cluster_id) {
+  Process& process = running.process;
+  const auto deliver = [&running](net::Envelope envelope) {
+    if (running.core != nullptr) running.core->OnEnvelope(std::move(envelope));
+  };
+  if (!options_.is_measured) {
+    place_.network->SetHandler(id_, deliver);
+    return place_.network->TransportOf(id_);
+  }
+  process.server.AddStream(
+      {.name = "flotilla.raft.v1.RaftTransport/Exchange", .callers = auth::kStores},
+      running.receiver.emplace(id_, cluster_id, deliver, &process.metrics).acceptor());
+  return &running.transport.emplace(
+      rpc::GrpcTransportOptions{.store_id = id_, .cluster_id = cluster_id, .backoff = {}},
+      &process.loop, &process.pool, running.Resolver(),
+      [&running](StoreId store) { running.core->ReportUnreachable(store); }, &process.metrics);
 }
 
 absl::Status StoreNode::FollowRights(Running& running, pdclient::PdClient& starting_pd) {
@@ -224,6 +243,7 @@ void StoreNode::Kill(testing::CrashMoment moment) {
     running.core->instructions().OnHeartbeatStreamUp();
     running.core->ReportUnreachable(id_);
   }
+  if (running.transport.has_value()) running.transport->Stop();
   // As in a real store, the callbacks of the cancelled calls may still use the PD client.
   running.process.loop.Stop();
   running.pd.reset();

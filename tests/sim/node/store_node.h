@@ -37,6 +37,8 @@ struct StoreNodeOptions {
   std::string zone;
   // It enforces grants; see SimServer::Identify.
   bool has_users = false;
+  // For benchmarks: nothing is checked, and Raft messages take the production transport.
+  bool is_measured = false;
 };
 
 class StoreNode {
@@ -104,6 +106,7 @@ class StoreNode {
   struct Running;
 
   absl::Status Open(Running& running, env::Random random);
+  net::Transport* Connect(Running& running, ClusterId cluster_id);
   absl::Status FollowRights(Running& running, pdclient::PdClient& starting_pd);
   // What the peers hold is held against what they promised.
   void CheckPromises();
