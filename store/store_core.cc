@@ -19,7 +19,7 @@ namespace {
 
 multiraft::Host MakeHost(multiraft::HostConfig config, StoreId store_id,
                          const StoreDependencies& deps, RegionManager* manager,
-                         const ReadPool* reads) {
+                         const ReadPool* reads, const ClusterVersion* version) {
   config.store_id = store_id;
   config.logs_slow_writes = false;
   config.max_entry_bytes += kRecordedWriteBytes;
@@ -35,6 +35,7 @@ multiraft::Host MakeHost(multiraft::HostConfig config, StoreId store_id,
   dependencies.fail_stop = deps.fail_stop;
   dependencies.disk = deps.disk;
   dependencies.readers = [reads] { return reads->progress(); };
+  dependencies.allows_sessions = [version] { return version->Get() >= kNewestClusterVersion; };
   return multiraft::Host(config, dependencies);
 }
 
@@ -127,7 +128,8 @@ StoreCore::StoreCore(const StoreCoreOptions& options, const StoreIdentity& ident
                 .hashes = &consistency_.hashes(),
                 .codec = deps_.codec},
                options.peer),
-      host_(MakeHost(options.host, identity.store_id, deps_, &manager_, &reads_)),
+      host_(
+          MakeHost(options.host, identity.store_id, deps_, &manager_, &reads_, &cluster_version_)),
       reader_(identity.store_id, &index_, &host_, deps_.clock, deps_.agreed_time),
       in_flight_(options.in_flight, deps_.metrics),
       reads_(options.reads, deps_.clock, &in_flight_, deps_.metrics, deps_.are_clients_well,

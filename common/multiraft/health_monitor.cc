@@ -110,7 +110,7 @@ std::vector<net::Envelope> HealthMonitor::Tick(const Readings& readings, env::In
   MeasureLinks();
   handicap_ = FindHandicap();
   if (tick_ % config_->heartbeat_ticks != 0) return {};
-  return MakeProbes(WholeMicros(now.time_since_epoch()));
+  return MakeProbes(now);
 }
 
 // An earlier stall is forgotten soon, because it must not keep a host from replacing a leader whose
@@ -226,7 +226,8 @@ Handicap::Partner HealthMonitor::Describe(const Partner& partner, const Handicap
           .bad_links = partner.bad_links};
 }
 
-std::vector<net::Envelope> HealthMonitor::MakeProbes(int64_t now_us) const {
+std::vector<net::Envelope> HealthMonitor::MakeProbes(env::Instant now) const {
+  const int64_t now_us = WholeMicros(now.time_since_epoch());
   liveness::v1::Probe probe;
   probe.set_sent_us(now_us);
   probe.set_started_us(WholeMicros(started_at_.time_since_epoch()));
@@ -252,6 +253,9 @@ std::vector<net::Envelope> HealthMonitor::MakeProbes(int64_t now_us) const {
       probe.set_echo_us(lane.sent_us);
       probe.set_held_us(now_us - lane.arrived_us);
       probe.set_is_only_answer(partner.shares_until < tick_);
+      probe.clear_support_request();
+      if (auto request = is_beside_entries ? std::nullopt : liveness_->Request(id, now))
+        *probe.mutable_support_request() = *std::move(request);
       probes.push_back(net::MakeProbe(config_->store_id, id, Bytes(probe.SerializeAsString()),
                                       is_beside_entries));
     }
@@ -259,15 +263,30 @@ std::vector<net::Envelope> HealthMonitor::MakeProbes(int64_t now_us) const {
   return probes;
 }
 
-void HealthMonitor::OnProbe(const net::Envelope& envelope, env::Instant now) {
+std::optional<net::Envelope> HealthMonitor::OnProbe(const net::Envelope& envelope,
+                                                    env::Instant now) {
   liveness::v1::Probe probe;
+  const StoreId from = envelope.from_store;
   const std::string_view bytes = envelope.context.view();
-  if (envelope.from_store == config_->store_id ||
+  if (from == config_->store_id ||
       !probe.ParseFromArray(bytes.data(), static_cast<int>(bytes.size())))
-    return;
-  const int64_t now_us = WholeMicros(now.time_since_epoch());
+    return std::nullopt;
+  if (probe.has_support_response()) {
+    liveness_->OnResponse(from, probe.support_response(), now);
+    return std::nullopt;
+  }
+  Measure(from, probe, WholeMicros(now.time_since_epoch()));
+  if (!probe.has_support_request()) return std::nullopt;
+  auto response = liveness_->OnRequest(from, probe.support_request());
+  if (!response.has_value()) return std::nullopt;
+  probe.Clear();
+  *probe.mutable_support_response() = *std::move(response);
+  return net::MakeProbe(config_->store_id, from, Bytes(probe.SerializeAsString()));
+}
+
+void HealthMonitor::Measure(StoreId from, const liveness::v1::Probe& probe, int64_t now_us) {
   MutexLock lock(mutex_);
-  Partner& partner = partners_[envelope.from_store];
+  Partner& partner = partners_[from];
   if (!probe.is_only_answer()) partner.asks_until = tick_ + kPartnerTicks;
   partner.alive_until = tick_ + config_->election_timeout_ticks;
   partner.symptoms = probe.symptoms();

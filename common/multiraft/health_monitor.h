@@ -1,6 +1,7 @@
 // Measures whether this host makes progress: its log, its threads, and its links to its partners,
 // which are the hosts that share a group with it. Partners exchange their figures in probes. So a
-// host can tell its own fault from a load that slows all of them, and needs no PD for that.
+// host can tell its own fault from a load that slows all of them, and needs no PD for that. The
+// probes also carry the requests for support (store_liveness.h).
 //
 // Stalls are counted in ticks, so that a pause of the whole process does not look like one.
 //
@@ -21,6 +22,7 @@
 #include "common/base/mutex.h"
 #include "common/multiraft/fitness.h"
 #include "common/multiraft/host.h"
+#include "common/multiraft/store_liveness.h"
 #include "flotilla/liveness.pb.h"
 
 namespace flotilla::multiraft {
@@ -33,7 +35,8 @@ struct Contacts {
 
 class HealthMonitor {
  public:
-  // Each group names its partners once in so many ticks.
+  // A host stays a partner for so many ticks after its last probe, or twice as long after a raft
+  // worker has last named it.
   static constexpr uint64_t kPartnerTicks = 50;
 
   struct Readings {
@@ -46,12 +49,14 @@ class HealthMonitor {
     int64_t wall_ms = 0;
   };
 
-  // `config` must outlive it.
-  explicit HealthMonitor(const HostConfig* config) : config_(config) {}
+  // Both must outlive it.
+  HealthMonitor(const HostConfig* config, StoreLiveness* liveness)
+      : config_(config), liveness_(liveness) {}
 
   // Returns the probes to send.
   std::vector<net::Envelope> Tick(const Readings& readings, env::Instant now);
-  void OnProbe(const net::Envelope& envelope, env::Instant now);
+  // Returns the response to send, if the probe needs one.
+  std::optional<net::Envelope> OnProbe(const net::Envelope& envelope, env::Instant now);
   void OnPdAnswered();
   // Empties `contacts`.
   void TakeContacts(Contacts& contacts);
@@ -115,9 +120,12 @@ class HealthMonitor {
   std::shared_ptr<const Handicap> FindHandicap() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   Handicap::Partner Describe(const Partner& partner, const Handicap& own) const
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  std::vector<net::Envelope> MakeProbes(int64_t now_us) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  std::vector<net::Envelope> MakeProbes(env::Instant now) const
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void Measure(StoreId from, const liveness::v1::Probe& probe, int64_t now_us);
 
   const HostConfig* const config_;
+  StoreLiveness* const liveness_;
   mutable Mutex mutex_;
   uint64_t tick_ ABSL_GUARDED_BY(mutex_) = 0;
   uint64_t unsynced_for_ ABSL_GUARDED_BY(mutex_) = 0;

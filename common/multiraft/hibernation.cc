@@ -1,6 +1,7 @@
 #include "common/multiraft/hibernation.h"
 
 #include <algorithm>
+#include <utility>
 #include <variant>
 
 #include "common/raft/membership.h"
@@ -8,164 +9,178 @@
 namespace flotilla::multiraft {
 namespace {
 
-// With more entries per heartbeat interval the group wakes: heartbeats then add little cost.
-constexpr uint64_t kMaxHibernatedEntries = 8;
-// The next write would carry the commit index for free, so wait this many intervals for one.
-constexpr uint32_t kIntervalsUntilCommitIsTold = 3;
+// The next write would carry the commit index for free, so a leader waits this many intervals of
+// heartbeats for one. A follower that has not learned it after the second number asks by waking.
+constexpr uint64_t kIntervalsUntilCommitIsTold = 2;
+constexpr uint64_t kIntervalsUntilCommitIsMissed = 4;
+
+template <typename... Bodies>
+bool IsOneOf(const raft::Message& message) {
+  return (std::holds_alternative<Bodies>(message.body) || ...);
+}
 
 }  // namespace
 
-Hibernation::Notice Hibernation::NoticeOf(const net::Envelope& envelope) {
+std::optional<Hibernation::Notice> Hibernation::NoticeOf(const net::Envelope& envelope) const {
   const raft::Message& message = envelope.message;
-  Notice notice{.from = message.from,
-                .worker = {envelope.from_store, envelope.hibernation.worker},
-                .term = message.term,
-                .at = envelope.hibernation.at};
-  if (const auto* answer = std::get_if<raft::HeartbeatResponse>(&message.body)) {
-    notice.round = answer->round;
-  }
-  return notice;
+  if (envelope.session_epoch == 0 || message.term != peer_.node->term()) return std::nullopt;
+  const auto* const offer = std::get_if<raft::Heartbeat>(&message.body);
+  const auto* const agreement = std::get_if<raft::HeartbeatResponse>(&message.body);
+  if (leads() ? agreement == nullptr : offer == nullptr) return std::nullopt;
+  std::shared_ptr<const Session> session = peer_.env->sessions.With(envelope.from_store);
+  if (session == nullptr || session->partner_epoch != envelope.session_epoch) return std::nullopt;
+  return Notice{message.from, message.term, leads() ? agreement->round : offer->round,
+                std::move(session)};
 }
 
-bool Hibernation::StaysHibernatedFor(const net::Envelope& envelope) {
+bool Hibernation::Allows(const raft::Message& message) const {
+  return message.term == peer_.node->term() &&
+         IsOneOf<raft::AppendRequest, raft::AppendResponse, raft::HeartbeatResponse,
+                 raft::ReadIndexResponse>(message);
+}
+
+void Hibernation::OnOffer(const Notice& offer) {
+  if (!hibernated_) {
+    bonds_ = {{offer.from, offer.session}};
+    accepted_round_ = 0;
+    Begin();
+  }
+  accepted_round_ = std::max(accepted_round_, offer.round);
+  accepted_at_ = now();
+  offer_due_ = now() + peer_.env->config->max_hibernation_ticks;
+}
+
+void Hibernation::OnAgreement(const Notice& agreement) {
+  if (hibernated_ || !offered_after_.has_value() || agreement.round <= *offered_after_) return;
+  if (std::ranges::count(bonds_, agreement.from, &Bond::peer) > 0) return;
+  bonds_.push_back({agreement.from, agreement.session});
+  MaybeBeginAsLeader();
+}
+
+void Hibernation::AddNotice(net::Envelope& envelope) const {
   const raft::Message& message = envelope.message;
-  if (message.term != peer_.node->term()) return false;
-  if (const auto* answer = std::get_if<raft::HeartbeatResponse>(&message.body)) {
-    if (answer->round == 0 || !leads()) return false;
-    return !hibernated() || envelope.hibernation.at == peer_.node->last_index();
-  }
-  if (!hibernated() || !envelope.stays_hibernated) return false;
-  if (leads()) return std::holds_alternative<raft::AppendResponse>(message.body);
-  if (!std::holds_alternative<raft::AppendRequest>(message.body)) return false;
-  writes_ = Writes{};
-  return peer_.delegate->MayHibernate();
-}
-
-bool Hibernation::StaysHibernatedFor(const Proposal& proposal) {
-  if (!hibernated() || !leads() || proposal.conf_change) return false;
-  if (!writes_) writes_ = Writes{.checked = peer_.node->last_index()};
-  return peer_.delegate->MayHibernate();
-}
-
-void Hibernation::OnNotice(const Notice& notice) {
-  const raft::RawNode& node = *peer_.node;
-  if (notice.worker.id == 0 || notice.term != node.term() || notice.at != node.last_index()) return;
-  if (peer_.env->config->hibernate_after_ticks == 0 || hibernated()) return;
-  if (leads()) {
-    if (!keeper_.Offers(notice.at)) return;
-    keeper_.OnAgreed(notice.from, notice.worker, notice.round);
-    if (keeper_.AllAgree(node.conf_state(), peer_.id) && is_idle_()) BeginAsLeader();
-  } else if (notice.round == 0 && notice.from == node.leader() && is_idle_()) {
-    keeper_.BeginAsFollower(notice.from, notice.worker, peer_.env->config->max_hibernation_ticks);
-    peer_.env->metrics->groups_resting.Increment();
+  if (const auto* response = std::get_if<raft::HeartbeatResponse>(&message.body)) {
+    if (hibernated_ && !leads() && response->round == accepted_round_)
+      envelope.session_epoch = bonds_.front().session->epoch;
+  } else if (IsOneOf<raft::Heartbeat>(message) && offered_after_.has_value()) {
+    if (const auto session = peer_.env->sessions.With(envelope.to_store))
+      envelope.session_epoch = session->epoch;
   }
 }
 
-void Hibernation::AddNotice(const raft::Message& message, net::Envelope& envelope) const {
-  if (std::holds_alternative<raft::AppendRequest>(message.body) ||
-      std::holds_alternative<raft::AppendResponse>(message.body)) {
-    envelope.stays_hibernated = hibernated();
+void Hibernation::TickLeader(bool is_steady) {
+  const uint32_t needed = peer_.env->config->hibernate_after_ticks;
+  if (needed == 0 || !is_steady) {
+    Wake();
     return;
   }
+  if (steady_ticks_++ == 0) checked_ = peer_.node->last_index();
+  if (steady_ticks_ < needed || offered_after_.has_value()) return;
+  if (peer_.node->MinMatch() < checked_) {
+    steady_ticks_ = 0;
+    return;
+  }
+  offered_after_ = peer_.node->HeartbeatRound();
+  // A leader without followers needs no agreement.
+  MaybeBeginAsLeader();
+}
+
+void Hibernation::MaybeBeginAsLeader() {
+  const raft::ConfState& members = peer_.node->conf_state();
+  const auto agrees = [this](PeerId member) {
+    return member == peer_.id || std::ranges::count(bonds_, member, &Bond::peer) > 0;
+  };
+  if (!std::ranges::all_of(members.voters, agrees) ||
+      !std::ranges::all_of(members.learners, agrees)) {
+    return;
+  }
+  LeaderLease::Supports voters;
+  for (const Bond& bond : bonds_) {
+    if (raft::IsVoter(members, bond.peer))
+      voters.emplace_back(bond.session, &bond.session->support);
+  }
+  lease_->RelyOn(std::move(voters));
+  PlanNextOffer();
+  Begin();
+}
+
+void Hibernation::Begin() {
+  hibernated_ = true;
+  checked_ = peer_.node->last_index();
+  checked_at_ = grown_at_ = now();
+  peer_.env->metrics->groups_resting.Increment();
+}
+
+// Not all groups repeat their offers at once.
+void Hibernation::PlanNextOffer() {
+  const uint64_t quarter = peer_.env->config->max_hibernation_ticks / 4;
+  offer_due_ = now() + quarter + peer_.env->random.Uniform(quarter + 1);
+}
+
+// Only heartbeats make up for lost messages.
+bool Hibernation::Check() {
   const Index last = peer_.node->last_index();
-  if ((std::holds_alternative<raft::Heartbeat>(message.body) && keeper_.Offers(last)) ||
-      (std::holds_alternative<raft::HeartbeatResponse>(message.body) && hibernated())) {
-    envelope.hibernation = {peer_.env->pulses.self(), last};
+  if (now() >= checked_at_ + interval()) {
+    if (leads() && peer_.node->MinMatch() < checked_) return false;
+    checked_at_ = now();
+    if (std::exchange(checked_, last) != last) grown_at_ = now();
   }
-}
-
-std::optional<Hibernation::Awakening> Hibernation::Wake(bool notify_leader) {
-  keeper_.OnBusy();
-  if (!hibernated()) return std::nullopt;
-  return End(notify_leader);
-}
-
-void Hibernation::TickLeader(bool was_read, bool is_ready) {
-  const HostConfig& config = *peer_.env->config;
-  if (config.hibernate_after_ticks == 0) return;
-  const raft::RawNode& node = *peer_.node;
-  if (was_read) OnRead();
-  if (was_read || !is_ready || node.lead_transferee() != PeerId() ||
-      raft::IsJoint(node.conf_state()) || !is_idle_()) {
-    return keeper_.OnBusy();
+  if (!leads()) {
+    const bool misses_commit = peer_.node->commit() < last && last == checked_ &&
+                               now() >= grown_at_ + kIntervalsUntilCommitIsMissed * interval();
+    return !misses_commit && now() < offer_due_;
   }
-  const uint32_t needed = keeper_.QuietNeeded(config.heartbeat_ticks, config.hibernate_after_ticks);
-  if (!keeper_.OnQuietTick(needed)) return;
-  const Index last = node.last_index();
-  if (!keeper_.Offers(last)) {
-    // A member is down or slow: there is time to check again.
-    if (node.MinMatch() != last) return keeper_.OnBusy();
-    keeper_.Offer(last, node.HeartbeatRound());
-  }
-  // The responding members decide it, unless there are none.
-  if (keeper_.AllAgree(node.conf_state(), peer_.id)) BeginAsLeader();
-}
-
-std::optional<Hibernation::Awakening> Hibernation::TickHibernated() {
-  if (keeper_.Silence() >= peer_.env->config->election_timeout_ticks) {
-    return Wake(/*notify_leader=*/false);
-  }
-  if (writes_ && !(leads() ? CheckWritesAsLeader() : CheckWritesAsFollower())) {
-    return Wake(/*notify_leader=*/true);
-  }
-  if (!keeper_.IsOver()) return std::nullopt;
-  const Awakening awakening = End(/*notify_leader=*/true);
-  // These heartbeats offer hibernation again, if the group is as idle as before.
-  if (leads() && is_idle_())
-    keeper_.Offer(peer_.node->last_index(), peer_.node->HeartbeatRound() - 1);
-  return awakening;
-}
-
-// Only heartbeats make up for lost messages, so a member that lags for an interval wakes the group.
-bool Hibernation::CheckWritesAsLeader() {
-  const uint32_t interval = peer_.env->config->heartbeat_ticks;
-  if (++writes_->ticks % interval != 0) return true;
-  const Index last = peer_.node->last_index();
-  if (std::min(peer_.node->MinMatch(), peer_.applied->index) < writes_->checked) return false;
-  if (last > writes_->checked + kMaxHibernatedEntries) return false;
-  if (last != writes_->checked) {
-    writes_ = Writes{.checked = last};
-  } else if (writes_->ticks >= kIntervalsUntilCommitIsTold * interval) {
-    writes_.reset();
-    tell_commit_();
+  if (now() >= offer_due_) {
+    peer_.node->SendHeartbeats();
+    PlanNextOffer();
   }
   return true;
 }
 
-// The leader tells the commit index once. If that is lost, the follower has to ask.
-bool Hibernation::CheckWritesAsFollower() {
-  const uint32_t patience =
-      2 * (kIntervalsUntilCommitIsTold + 1) * peer_.env->config->heartbeat_ticks;
-  if (++writes_->ticks < patience) return true;
-  writes_.reset();
-  return is_idle_();
+uint64_t Hibernation::NextCheck() const {
+  const raft::RawNode& node = *peer_.node;
+  const Index last = node.last_index();
+  if (leads()) return node.MinMatch() < last ? checked_at_ + interval() : offer_due_;
+  if (node.commit() == last) return offer_due_;
+  return last != checked_ ? checked_at_ + interval()
+                          : grown_at_ + kIntervalsUntilCommitIsMissed * interval();
 }
 
-void Hibernation::Stop() {
-  if (!hibernated()) return;
-  writes_.reset();
-  keeper_.End();
-  peer_.env->metrics->groups_resting.Decrement();
+bool Hibernation::HaveWritesPaused() const {
+  return checked_ == peer_.node->last_index() &&
+         now() >= grown_at_ + kIntervalsUntilCommitIsTold * interval();
 }
 
-void Hibernation::BeginAsLeader() {
-  // Not all groups wake at once.
-  const uint64_t max = peer_.env->config->max_hibernation_ticks;
-  keeper_.BeginAsLeader(max / 4 + peer_.env->random.Uniform(max / 4 + 1));
-  peer_.env->metrics->groups_resting.Increment();
+bool Hibernation::HasLostSession() const {
+  return std::ranges::any_of(bonds_, [](const Bond& bond) { return bond.session->is_over; });
 }
 
-Hibernation::Awakening Hibernation::End(bool notify_leader) {
-  const auto silence = static_cast<uint32_t>(
-      std::min<uint64_t>(keeper_.Silence(), peer_.env->config->election_timeout_ticks));
-  Stop();
-  if (leads()) {
-    peer_.node->SendHeartbeats();
-    return {};
-  }
-  // As if the pulses had been heartbeats.
+std::optional<uint32_t> Hibernation::Wake() {
+  steady_ticks_ = 0;
+  if (!hibernated_ && !offered_after_.has_value()) return std::nullopt;
+  const uint32_t silence = End();
+  peer_.node->SendHeartbeats();
+  // It is as if the requests for support had been heartbeats.
   for (uint32_t i = 0; i < silence; ++i) peer_.node->Tick();
-  return {silence, notify_leader && peer_.node->leader() != PeerId()};
+  return silence;
+}
+
+void Hibernation::Stop() { End(); }
+
+uint32_t Hibernation::End() {
+  uint64_t silence = 0;
+  if (offered_after_.has_value()) {
+    lease_->StopRelying(peer_.env->round.now);
+  } else if (hibernated_) {
+    const Departure departure{peer_.region_id, accepted_round_};
+    // The last offer was a heartbeat, whose response has made a promise of its own.
+    silence = std::min<uint64_t>(peer_.env->sessions.Depart(*bonds_.front().session, departure),
+                                 now() - accepted_at_);
+  }
+  if (std::exchange(hibernated_, false)) peer_.env->metrics->groups_resting.Decrement();
+  offered_after_.reset();
+  bonds_.clear();
+  return static_cast<uint32_t>(silence);
 }
 
 }  // namespace flotilla::multiraft

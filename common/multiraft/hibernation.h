@@ -1,91 +1,126 @@
-// Puts an idle group into hibernation and wakes it. hibernation_keeper.h explains the protocol and
-// why it is safe.
+// A steady group hibernates: its nodes are not ticked, and it has no heartbeats, whether it is
+// read, written or idle. The sessions between its stores (store_liveness.h) keep its followers from
+// voting, and extend its leader's lease.
+//
+// A leader whose followers keep up offers hibernation in its heartbeats. A follower that accepts
+// joins the session with the leader's store, and says so in its response. When all have, the leader
+// hibernates too.
+//
+// A peer wakes when one of its sessions ends, for a change of members or an entry with effects, and
+// for any message but those of writes and reads. A leader also wakes if a write does not reach a
+// follower, if a read finds no lease, or if a follower has woken. It then sends heartbeats without
+// an offer, which wake the others.
+//
+// A lease is safe if the voters on which it rests do not vote before it ends:
+//  - A follower that wakes departs from the session first, and resumes its election timeout from
+//    its store's last promise. Each later promise names it, until the leader's store has taken
+//    note. There the leader wakes before the promise extends any lease (session_book.h).
+//  - An agreement may arrive after the departure that ended it. The departure has made the leader
+//    withdraw its offer, and agreements count only for the rounds of the present offer.
+//  - A session that has ended extends nothing. A restarted store has new epochs, and its peers do
+//    not vote for an election timeout.
+//  - A pause only delays promises. Leases are counted from the request, by the leader's clock.
+//  - A transfer or a resignation ends the lease for the rest of the term, before TimeoutNow is sent
+//    (LeaseKeeper::OnTransferBegun).
+//  - A leader wakes before it applies a change of members, and does not offer in a joint state. So
+//    the sessions that it relies on are those of the present voters. What remains of the lease is
+//    no longer than one from a round of heartbeats before the change.
+//  - A lease says who leads, not which keys. Readers check the version that splits and merges
+//    change (store/region/region_index.h), and a new region begins awake, without a lease.
+//
+// A follower that is removed without notice would hibernate for as long as the session lasts. So a
+// leader repeats its offer now and then, and a follower wakes after max_hibernation_ticks without.
 //
 // Thread: the raft worker that owns the group.
 #ifndef FLOTILLA_COMMON_MULTIRAFT_HIBERNATION_H_
 #define FLOTILLA_COMMON_MULTIRAFT_HIBERNATION_H_
 
 #include <cstdint>
-#include <functional>
+#include <memory>
 #include <optional>
-#include <utility>
 
-#include "common/multiraft/hibernation_keeper.h"
+#include "absl/container/inlined_vector.h"
+#include "common/multiraft/lease.h"
 #include "common/multiraft/peer_context.h"
-#include "common/multiraft/proposal.h"
 #include "common/net/envelope.h"
 
 namespace flotilla::multiraft {
 
 class Hibernation {
  public:
-  // The part of a message that offers hibernation or agrees to it.
+  // A heartbeat that offers hibernation, or a response that agrees to it.
   struct Notice {
     PeerId from;
-    PulseBook::Worker worker;
     Term term;
-    Index at;
-    uint64_t round = 0;  // The heartbeat round that is answered; 0: this is the leader's offer.
-  };
-  // A hibernation has ended. A leader's node has queued heartbeats.
-  struct Awakening {
-    // On a follower: ticks without a pulse of the leader, which its node has now counted.
-    uint32_t silent_ticks = 0;
-    bool notifies_leader = false;
+    uint64_t round = 0;
+    std::shared_ptr<const Session> session;
   };
 
-  // `is_idle`: the whole log is durable, committed and applied, and no request is pending.
-  // `tell_commit` sends the commit index to the followers.
-  Hibernation(const PeerContext& peer, std::function<bool()> is_idle,
-              std::function<void()> tell_commit)
-      : peer_(peer),
-        is_idle_(std::move(is_idle)),
-        tell_commit_(std::move(tell_commit)),
-        keeper_(&peer.env->pulses) {}
+  // `lease` must outlive it.
+  Hibernation(const PeerContext& peer, LeaseKeeper* lease) : peer_(peer), lease_(lease) {}
 
-  bool hibernated() const { return keeper_.hibernated(); }
+  bool hibernated() const { return hibernated_; }
 
-  static Notice NoticeOf(const net::Envelope& envelope);
-  // Before the node steps the message. False: the group has to wake for it.
-  bool StaysHibernatedFor(const net::Envelope& envelope);
-  // The same for a proposal.
-  bool StaysHibernatedFor(const Proposal& proposal);
-  // After the node has stepped the notice's message.
-  void OnNotice(const Notice& notice);
-  // Adds the offer or the agreement, if there is one, to an outgoing message.
-  void AddNotice(const raft::Message& message, net::Envelope& envelope) const;
+  // None: the message has none, or it is of a session that is not open here.
+  std::optional<Notice> NoticeOf(const net::Envelope& envelope) const;
+  // Before the node steps a message without a notice. False: the peer must wake for it.
+  bool Allows(const raft::Message& message) const;
+  // These follow the node's step of the notice's message.
+  void OnOffer(const Notice& offer);
+  void OnAgreement(const Notice& agreement);
+  // Adds the offer or the agreement, if there is one, to an addressed message.
+  void AddNotice(net::Envelope& envelope) const;
 
-  // The group is needed. nullopt: it was awake.
-  std::optional<Awakening> Wake(bool notify_leader);
-  // Notes a client's read. Reads need the lease, which only heartbeats renew.
-  void OnRead() { keeper_.OnUse(peer_.env->config->hibernate_after_ticks); }
-  // Before each tick of a leader that is awake. `was_read`: by its lease, since the last tick.
-  // `is_ready`: it has applied an entry of its term.
-  void TickLeader(bool was_read, bool is_ready);
-  // Instead of the node's tick. nullopt: the group stays hibernated. REQUIRES: hibernated().
-  std::optional<Awakening> TickHibernated();
+  bool IsEndedBy(const Departure& departure) const {
+    return offered_after_.has_value() && departure.round > *offered_after_;
+  }
+  bool HasLostSession() const;
+  // Ends the hibernation or the offer. A leader's node has then queued heartbeats, and a follower's
+  // has counted the ticks that this returns. None: there was neither.
+  std::optional<uint32_t> Wake();
   // The group is being removed.
   void Stop();
 
+  // Before each tick of a leader that is awake. `is_steady`: it has nothing to do but to replicate.
+  void TickLeader(bool is_steady);
+  // Instead of the node's tick, at NextCheck or earlier. False: the peer must wake.
+  bool Check();
+  uint64_t NextCheck() const;
+  // The log has not grown for so long that no append is likely to carry the commit index soon.
+  bool HaveWritesPaused() const;
+
  private:
-  // Writes that are not known to be applied everywhere.
-  struct Writes {
-    Index checked;       // The last index as of the previous check.
-    uint32_t ticks = 0;  // Since the log was last seen to grow.
+  struct Bond {
+    PeerId peer;
+    std::shared_ptr<const Session> session;
   };
 
   bool leads() const { return peer_.node->role() == raft::Role::kLeader; }
-  // Called once a tick while `writes_` is set. False: the group must wake for these writes.
-  bool CheckWritesAsLeader();
-  bool CheckWritesAsFollower();
-  void BeginAsLeader();
-  Awakening End(bool notify_leader);
+  uint64_t now() const { return peer_.env->schedule.now(); }
+  uint64_t interval() const { return peer_.env->config->heartbeat_ticks; }
+  void MaybeBeginAsLeader();
+  void Begin();
+  void PlanNextOffer();
+  // Returns the ticks of a follower's election timeout that have passed.
+  uint32_t End();
 
   const PeerContext peer_;
-  const std::function<bool()> is_idle_;
-  const std::function<void()> tell_commit_;
-  std::optional<Writes> writes_;  // Only while hibernated.
-  HibernationKeeper keeper_;
+  LeaseKeeper* const lease_;
+  bool hibernated_ = false;
+  // A leader has one for each follower that has agreed, and a follower one for its leader.
+  absl::InlinedVector<Bond, 2> bonds_;
+  // On a leader: the last round of heartbeats before the present offer.
+  std::optional<uint64_t> offered_after_;
+  uint32_t steady_ticks_ = 0;
+  // On a follower: the latest round that it has accepted, and the tick at which it did.
+  uint64_t accepted_round_ = 0;
+  uint64_t accepted_at_ = 0;
+  // The tick at which a leader repeats its offer, or at which a follower misses it.
+  uint64_t offer_due_ = 0;
+  // The end of the log at the last check, and the ticks of that check and of the log's growth.
+  Index checked_;
+  uint64_t checked_at_ = 0;
+  uint64_t grown_at_ = 0;
 };
 
 }  // namespace flotilla::multiraft

@@ -5,6 +5,7 @@
 #include <deque>
 #include <memory>
 #include <optional>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -14,6 +15,7 @@
 #include "common/multiraft/log_truncation.h"
 #include "common/multiraft/peer_context.h"
 #include "common/multiraft/raft_worker.h"
+#include "common/multiraft/store_liveness.h"
 #include "common/multiraft/worker_inbox.h"
 #include "common/raftlog/log_engine.h"
 #include "common/raftlog/log_writer.h"
@@ -39,21 +41,15 @@ class Host::Impl {
  public:
   Impl(const HostConfig& config, HostDependencies dependencies)
       : config_(config),
-        clock_(dependencies.clock),
-        tenant_(dependencies.tenant),
-        log_engine_(dependencies.log_engine),
-        kv_engine_(dependencies.kv_engine),
+        deps_(dependencies),
         metrics_(*dependencies.metrics),
+        liveness_(&config_, &metrics_, dependencies.random.Fork("sessions")),
         slow_log_(config.slow_after),
         router_(config.raft_workers, config.inbox_capacity, config.max_received_bytes),
         flusher_(dependencies.kv_engine, config.truncate_interval, &metrics_),
         log_writer_(dependencies.log_engine, dependencies.clock, dependencies.fail_stop,
                     dependencies.metrics),
-        ticker_(
-            config.tick_interval, dependencies.clock,
-            [this, transport = dependencies.transport, readers = std::move(dependencies.readers)] {
-              Tick(*transport, readers ? readers() : StageState());
-            }),
+        ticker_(config.tick_interval, dependencies.clock, [this] { Tick(); }),
         queue_lengths_(std::in_place, dependencies.metrics,
                        [this](metrics::Samples& samples) { DescribeQueues(samples); }) {
     env::Scheduler* scheduler = dependencies.scheduler;
@@ -61,13 +57,13 @@ class Host::Impl {
     WorkerSinks sinks{.transport = dependencies.transport,
                       .log_writer = &log_writer_,
                       .apply_workers = {},
-                      .tenant = tenant_};
+                      .tenant = deps_.tenant};
     install_worker_.SetWaker(scheduler->Add(&install_worker_));
     for (int i = 0; i < config.apply_workers; ++i) {
       const ApplyDependencies apply{.engine = dependencies.kv_engine,
                                     .router = &router_,
                                     .installer = &install_worker_,
-                                    .clock = clock_,
+                                    .clock = deps_.clock,
                                     .metrics = &metrics_,
                                     .slow_log = config.logs_slow_writes ? &slow_log_ : nullptr,
                                     .response_gate = &gates_.responses};
@@ -81,11 +77,13 @@ class Host::Impl {
       environment.clock = dependencies.clock;
       environment.log_engine = dependencies.log_engine;
       environment.fetcher = &fetchers_.emplace_back(
-          i, raftlog::LogFetcher::Parts{log_engine_, clock_, scheduler, &metrics_.fetches},
+          i,
+          raftlog::LogFetcher::Parts{deps_.log_engine, deps_.clock, scheduler, &metrics_.fetches},
           config.max_round_read_bytes, [inbox = &router_.worker(i)](raftlog::FetchedEntries read) {
             inbox->Push(std::move(read));
           });
       environment.health.monitor = &health_;
+      environment.sessions = SessionBook(&liveness_, i);
       environment.flusher = &flusher_;
       environment.log_usage = &log_usage_;
       environment.disk = dependencies.disk;
@@ -98,9 +96,9 @@ class Host::Impl {
       router_.worker(i).SetWaker(&gated_wakers_.emplace_back(&gates_.requests, waker));
     }
     scheduler->Add(&ticker_);
-    log_engine_->SetFlushPreparation(
+    deps_.log_engine->SetFlushPreparation(
         [this, disk = dependencies.disk, last = LastFlush()]() mutable {
-          const env::Instant began = clock_->Now();
+          const env::Instant began = deps_.clock->Now();
           if (MaybeFlush(disk, last)) TruncateLogs(began);
         });
   }
@@ -109,7 +107,7 @@ class Host::Impl {
   void Stop() {
     // Before the workers whose queues it looks at.
     queue_lengths_.reset();
-    log_engine_->SetFlushPreparation(nullptr);
+    deps_.log_engine->SetFlushPreparation(nullptr);
     for (int i = 0; i < router_.workers(); ++i) router_.worker(i).Close();
     raft_workers_.clear();
     apply_workers_.clear();
@@ -120,21 +118,16 @@ class Host::Impl {
     return WorkerOf(region_id).missed_ticks() > config_.election_timeout_ticks * 3 / 2;
   }
   const Router& router() const { return router_; }
-  // Any worker may have groups that rely on the pulse. If it is lost because an inbox is full,
-  // heartbeats would have been lost too.
-  void OnPulse(const PulseBook::Worker& from) {
-    for (int i = 0; i < router_.workers(); ++i) {
-      if (!router_.worker(i).TryPushReceived(Pulse{from}, sizeof(Pulse))) {
-        metrics_.messages_dropped.Increment();
-      }
-    }
+  void OnProbe(const net::Envelope& probe) {
+    if (std::optional<net::Envelope> response = health_.OnProbe(probe, deps_.clock->Now()))
+      deps_.transport->Send(*std::move(response));
   }
-  const Tenant& tenant() const { return *tenant_; }
+  const Tenant& tenant() const { return *deps_.tenant; }
   env::BatchGates& gates() { return gates_; }
   HealthMonitor& health() { return health_; }
   HostMetrics& metrics() { return metrics_; }
   raftlog::LogWriter& log_writer() { return log_writer_; }
-  const env::Clock& clock() const { return *clock_; }
+  const env::Clock& clock() const { return *deps_.clock; }
   QueueLengths Queues() const {
     QueueLengths queues{.log_bytes = log_writer_.queued_bytes(),
                         .log_writes = log_writer_.queued_writes()};
@@ -153,21 +146,25 @@ class Host::Impl {
     uint64_t log_bytes = 0;  // What the log writer had written when the flush was noticed.
   };
 
-  void Tick(net::Transport& transport, const StageState& readers) {
+  void Tick() {
     HealthMonitor::Readings readings{.log = {log_writer_.has_work(), log_writer_.syncs()},
-                                     .readers = readers,
+                                     .readers = deps_.readers ? deps_.readers() : StageState(),
                                      .fastest_sync = log_writer_.TakeFastestSync(),
-                                     .last_backlog = transport.last_backlog(),
-                                     .wall_ms = clock_->WallMillis()};
+                                     .last_backlog = deps_.transport->last_backlog(),
+                                     .wall_ms = deps_.clock->WallMillis()};
     for (int i = 0; i < router_.workers(); ++i) {
-      WorkerInbox& inbox = router_.worker(i);
-      readings.missed_raft_ticks = std::max(readings.missed_raft_ticks, inbox.missed_ticks());
-      inbox.PushTick();
+      readings.missed_raft_ticks =
+          std::max(readings.missed_raft_ticks, router_.worker(i).missed_ticks());
     }
+    const bool allows_sessions = !deps_.allows_sessions || deps_.allows_sessions();
+    // A worker that stands still would send no heartbeats, so its groups must get other leaders.
+    liveness_.Tick(allows_sessions && config_.hibernate_after_ticks > 0 &&
+                   readings.missed_raft_ticks <= config_.heartbeat_ticks);
+    for (int i = 0; i < router_.workers(); ++i) router_.worker(i).PushTick();
     for (const auto& worker : apply_workers_)
       readings.appliers.push_back({worker->has_work(), worker->batches()});
-    std::vector<net::Envelope> probes = health_.Tick(readings, clock_->Now());
-    if (!probes.empty()) transport.SendAll(probes);
+    std::vector<net::Envelope> probes = health_.Tick(readings, deps_.clock->Now());
+    if (!probes.empty()) deps_.transport->SendAll(probes);
     if (health_.WantsSync()) log_writer_.Probe();
   }
 
@@ -189,16 +186,16 @@ class Host::Impl {
   // On a thread of the log engine. Returns whether the data have been flushed since `last`, by this
   // call or because a memtable was full.
   bool MaybeFlush(const disk::DiskReserve* disk, LastFlush& last) {
-    const engine::FlushState flushes = kv_engine_->flush_state();
+    const engine::FlushState flushes = deps_.kv_engine->flush_state();
     const uint64_t limit =
         ReplayLimit(config_, flushes, disk == nullptr ? UINT64_MAX : disk->available());
-    log_engine_->ExpectTruncationsOf(limit);
+    deps_.log_engine->ExpectTruncationsOf(limit);
     const uint64_t written = log_writer_.written_bytes();
     const bool has_flushed = flushes.completed != last.completed;
     if (has_flushed) last = {flushes.completed, written};
     if (written - last.log_bytes < limit) return has_flushed;
-    CHECK_OK(kv_engine_->Flush()) << "the data engine refuses to flush";
-    last = {kv_engine_->flush_state().completed, written};
+    CHECK_OK(deps_.kv_engine->Flush()) << "the data engine refuses to flush";
+    last = {deps_.kv_engine->flush_state().completed, written};
     return true;
   }
 
@@ -210,12 +207,10 @@ class Host::Impl {
   }
 
   const HostConfig config_;
-  const env::Clock* const clock_;
-  Tenant* const tenant_;
-  raftlog::LogEngine* const log_engine_;
-  engine::KvEngine* const kv_engine_;
+  const HostDependencies deps_;
   HostMetrics metrics_;
-  HealthMonitor health_{&config_};
+  StoreLiveness liveness_;
+  HealthMonitor health_{&config_, &liveness_};
   env::SlowLog slow_log_;
   raftlog::LogUsage log_usage_;
   env::BatchGates gates_;
@@ -224,7 +219,7 @@ class Host::Impl {
   LogFlusher flusher_;
   raftlog::LogWriter log_writer_;
   std::deque<raftlog::LogFetcher> fetchers_;
-  InstallWorker install_worker_{kv_engine_};
+  InstallWorker install_worker_{deps_.kv_engine};
   std::vector<std::unique_ptr<ApplyWorker>> apply_workers_;
   std::vector<std::unique_ptr<RaftWorker>> raft_workers_;
   Ticker ticker_;
@@ -275,10 +270,14 @@ void Host::Read(RegionId region_id, ReadRequest request) {
   std::move(std::get<IndexRead>(message).read.callback)(impl_->tenant().Busy());
 }
 
+// If the inbox is full, the group's next periodic work makes up for it.
+void Host::NoteUse(RegionId region_id) {
+  PeerWork nothing{region_id, [](PeerDelegate&, PeerHandle&) {}};
+  std::ignore = impl_->WorkerOf(region_id).TryPushReceived(std::move(nothing), 0);
+}
+
 void Host::Step(net::Envelope envelope) {
-  if (net::IsProbe(envelope)) return impl_->health().OnProbe(envelope, impl_->clock().Now());
-  if (net::IsPulse(envelope))
-    return impl_->OnPulse({envelope.from_store, envelope.hibernation.worker});
+  if (net::IsProbe(envelope)) return impl_->OnProbe(envelope);
   WorkerInbox& inbox = impl_->WorkerOf(envelope.region_id);
   const uint64_t bytes = BytesOf(envelope);
   if (!inbox.TryPushReceived(Received{std::move(envelope)}, bytes)) {

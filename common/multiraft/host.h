@@ -42,9 +42,8 @@ struct HostConfig {
   uint32_t heartbeat_ticks = 3;
   // Probes pass it on to the partners (health_monitor.h).
   uint32_t leader_priority = 0;
-  // A group hibernates (hibernation_keeper.h) after being idle this long, or as long as it was in
-  // use; 0: never. After max_hibernation_ticks at the latest, each member checks that the others
-  // are still alive.
+  // A group hibernates (hibernation.h) when it has been steady for so long; 0: never. A follower
+  // wakes after max_hibernation_ticks without a heartbeat.
   uint32_t hibernate_after_ticks = 0;
   uint32_t max_hibernation_ticks = 6000;
   uint64_t max_append_bytes = 1 << 20;
@@ -103,6 +102,11 @@ struct HostConfig {
   // Entries in flight to followers that are far behind, all groups together. More would overflow
   // the queues of a store that returns, which drop them.
   uint64_t max_catch_up_bytes = 16 << 20;
+
+  // See LeaseKeeper. A tenth is left for clocks that run at different speeds.
+  env::Duration LeaseLength() const {
+    return tick_interval * (election_timeout_ticks - 1) * 9 / 10;
+  }
 };
 
 // What the tenant is asked about groups that the host does not have. Called on raft workers.
@@ -156,6 +160,8 @@ struct HostDependencies {
   const disk::DiskReserve* disk = nullptr;
   // Of the tenant's threads that read the disk; null: it has none.
   std::function<StageState()> readers = nullptr;
+  // Whether all other hosts know of sessions (store_liveness.h); null: they do.
+  std::function<bool()> allows_sessions = nullptr;
 };
 
 // By the index of the type in raft::MessageBody.
@@ -203,6 +209,7 @@ class Host final : public Replicator {
 
   void Propose(RegionId region_id, Proposal proposal) override;
   void Read(RegionId region_id, ReadRequest request) override;
+  void NoteUse(RegionId region_id) override;
   void Step(net::Envelope envelope);
   // Raft workers are woken through `requests`, and each apply round holds `responses`.
   env::BatchGates& gates();

@@ -1,10 +1,46 @@
 #include "common/multiraft/lease.h"
 
+#include <functional>
 #include <utility>
 
 #include "common/base/check.h"
 
 namespace flotilla::multiraft {
+
+env::Instant LeaderLease::Renew(env::Instant now) const {
+  MutexLock lock(mutex_);
+  if (length_ == env::Duration::zero()) return env::Instant::min();
+  env::Instant expiry = now + length_;
+  if (const size_t needed = (voters_.size() + 1) / 2; needed > 0) {
+    absl::InlinedVector<env::Instant, 8> until;
+    for (const auto& voter : voters_) until.push_back(voter->load(std::memory_order_acquire));
+    std::ranges::sort(until, std::greater<>());
+    expiry = std::min(expiry, until[needed - 1]);
+  }
+  if (expiry > expiry_.load()) expiry_.store(expiry, std::memory_order_release);
+  return expiry;
+}
+
+void LeaderLease::RelyOn(Term term, Supports voters, env::Duration length) {
+  MutexLock lock(mutex_);
+  term_.store(term.value(), std::memory_order_release);
+  voters_ = std::move(voters);
+  length_ = length;
+}
+
+void LeaderLease::StopRelying(env::Instant now) {
+  Renew(now);
+  MutexLock lock(mutex_);
+  voters_.clear();
+  length_ = {};
+}
+
+void LeaderLease::Expire() {
+  MutexLock lock(mutex_);
+  voters_.clear();
+  length_ = {};
+  expiry_.store(env::Instant::min(), std::memory_order_release);
+}
 
 LeaseKeeper::LeaseKeeper(std::shared_ptr<LeaderLease> lease, env::Duration length)
     : lease_(std::move(lease)), length_(length), granted_(length) {
@@ -49,6 +85,10 @@ void LeaseKeeper::OnQuorum(uint64_t round) {
     expiry_ = expiry;
     lease_->Extend(term_, expiry);
   }
+}
+
+void LeaseKeeper::RelyOn(LeaderLease::Supports voters) {
+  if (!transferring_ && term_ != Term()) lease_->RelyOn(term_, std::move(voters), granted_);
 }
 
 }  // namespace flotilla::multiraft

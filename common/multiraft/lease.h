@@ -13,41 +13,50 @@
 #include <cstdint>
 #include <memory>
 
+#include "absl/container/inlined_vector.h"
 #include "common/base/fifo.h"
 #include "common/base/ids.h"
+#include "common/base/mutex.h"
 #include "common/env/clock.h"
 
 namespace flotilla::multiraft {
 
+// Until when another store's followers will not vote, by this store's clock (store_liveness.h).
+using Support = std::atomic<env::Instant>;
+
 class LeaderLease {
  public:
+  using Supports = absl::InlinedVector<std::shared_ptr<const Support>, 2>;
+
+  // The lease of a hibernated group is renewed by the reads that need it, so that it costs nothing
+  // while there are none.
   bool ValidAt(env::Instant now) const {
-    return now.time_since_epoch().count() < expiry_.load(std::memory_order_acquire);
+    return now < expiry_.load(std::memory_order_acquire) || now < Renew(now);
   }
   // The leader's term while the lease is or was valid last.
   Term term() const { return Term(term_.load(std::memory_order_acquire)); }
 
-  // A read was served by the lease: the only sign that the group is in use.
-  void NoteUse() {
-    if (!used_.load(std::memory_order_relaxed)) used_.store(true, std::memory_order_relaxed);
-  }
-  // Was a read served by the lease since the last call?
-  bool TakeUsed() {
-    return used_.load(std::memory_order_relaxed) &&
-           used_.exchange(false, std::memory_order_relaxed);
-  }
-
   void Extend(Term term, env::Instant expiry) {
     term_.store(term.value(), std::memory_order_release);
-    expiry_.store(expiry.time_since_epoch().count(), std::memory_order_release);
+    expiry_.store(expiry, std::memory_order_release);
   }
-  void Expire() { expiry_.store(kExpired, std::memory_order_release); }
+  // From now on it lasts while the leader and some of its other `voters` are a majority, and is
+  // renewed by at most `length` at a time.
+  void RelyOn(Term term, Supports voters, env::Duration length);
+  // What the supports have promised so far still counts.
+  void StopRelying(env::Instant now);
+  void Expire();
 
  private:
-  static constexpr env::Duration::rep kExpired = INT64_MIN;
-  std::atomic<env::Duration::rep> expiry_{kExpired};
+  // Returns the expiry.
+  env::Instant Renew(env::Instant now) const;
+
+  mutable std::atomic<env::Instant> expiry_{env::Instant::min()};
   std::atomic<uint64_t> term_{0};
-  std::atomic<bool> used_{false};
+  mutable Mutex mutex_;
+  // 0: it relies on no supports.
+  env::Duration length_ ABSL_GUARDED_BY(mutex_) = {};
+  Supports voters_ ABSL_GUARDED_BY(mutex_);
 };
 
 // Decides how long a leader's lease holds, from the rounds of heartbeats that a quorum has
@@ -96,8 +105,11 @@ class LeaseKeeper {
   // entry of its own term, so that everything that was ever acknowledged is applied.
   void OnQuorum(uint64_t round);
 
+  // The group hibernates, or wakes. REQUIRES: this leader has applied an entry of its own term.
+  void RelyOn(LeaderLease::Supports voters);
+  void StopRelying(env::Instant now) { lease_->StopRelying(now); }
+
   bool ValidAt(env::Instant now) const { return lease_->ValidAt(now); }
-  bool TakeUsed() { return lease_->TakeUsed(); }
   // What this peer's own election timeout allows.
   env::Duration length() const { return length_; }
   // Rounds begun and not answered yet.

@@ -104,8 +104,10 @@ std::map<PeerId, Index> SnapshotsUnderWay::BeginningsAt(env::Instant now) {
 
 void AppliedHistory::MaybeSample(Index applied, env::Instant now) {
   if (now < next_) return;
+  const auto passed = std::min<int64_t>(1 + (now - next_) / kInterval, kOld);
   next_ = now + kInterval;
-  std::copy_backward(samples_.begin(), samples_.end() - 1, samples_.end());
+  std::copy_backward(samples_.begin(), samples_.end() - passed, samples_.end());
+  std::fill_n(samples_.begin(), passed, samples_[passed]);
   samples_[0] = applied;
 }
 
@@ -160,6 +162,12 @@ void LogTruncator::MaybeTruncate() {
            history_.Old());
 }
 
+bool LogTruncator::HasWork() const {
+  const TruncationLimits limits = Limits();
+  return peer_.log->entry_count() >= limits.min_entries ||
+         peer_.log->footprint() > limits.max_bytes / 2 || peer_.log->has_catch_up();
+}
+
 void LogTruncator::WatchAbsence(env::Instant now) {
   const raft::RawNode& node = *peer_.node;
   const Index applied = peer_.applied->index;
@@ -194,6 +202,7 @@ void LogTruncator::TrimCache() {
 }
 
 void LogTruncator::TruncateBeforeFlush() {
+  history_.MaybeSample(peer_.applied->index, peer_.env->round.now);
   TruncationLimits limits = Limits();
   limits.min_entries = 1;
   Truncate(limits, history_.Recent());

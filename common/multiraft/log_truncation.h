@@ -83,7 +83,8 @@ class AppliedHistory {
   static constexpr size_t kOld = 20;
 
   explicit AppliedHistory(Index applied) { samples_.fill(applied); }
-  // Takes a sample if kInterval has gone by since the last one.
+  // Takes a sample if kInterval has gone by since the last one. Intervals that were skipped get the
+  // value of the last one.
   void MaybeSample(Index applied, env::Instant now);
   // These return the index that was applied kRecent or kOld intervals ago, or one interval earlier.
   Index Recent() const { return samples_[kRecent]; }
@@ -132,6 +133,9 @@ class LogTruncator {
 
   // Truncates once per HostConfig::truncate_interval, or if all logs together are too large.
   void MaybeTruncate();
+  // False: MaybeTruncate has nothing to do until this log or all logs together have grown.
+  bool HasWork() const;
+  bool has_entries() const { return peer_.log->entry_count() > 0; }
   // Drops the cached entries that are applied and that no follower needs. The log keeps them much
   // longer, until the data engine flushes.
   void TrimCache();

@@ -11,15 +11,6 @@
 namespace flotilla::multiraft {
 namespace {
 
-// Fraction of the election timeout for which a lease holds, the rest being reserved for clocks that
-// run at different speeds.
-constexpr double kLeaseRatio = 0.9;
-
-env::Duration LeaseLength(const HostConfig& config) {
-  const env::Duration safe = config.tick_interval * (config.election_timeout_ticks - 1);
-  return std::chrono::duration_cast<env::Duration>(safe * kLeaseRatio);
-}
-
 std::shared_ptr<LeaderLease> LeaseOf(const GroupSpec& spec) {
   return spec.lease != nullptr ? spec.lease : std::make_shared<LeaderLease>();
 }
@@ -56,7 +47,7 @@ Peer::Peer(GroupSpec spec, PeerEnvironment* environment)
       incarnation_(++environment->last_incarnation),
       env_(environment),
       delegate_(std::move(spec.delegate)),
-      lease_(LeaseOf(spec), LeaseLength(*environment->config)),
+      lease_(LeaseOf(spec), environment->config->LeaseLength()),
       reads_(environment->config->election_timeout_ticks / 2),
       applied_(spec.applied) {
   CHECK(delegate_ != nullptr && spec.state_machine != nullptr) << "region " << region_id_;
@@ -111,7 +102,7 @@ void Peer::StartNode(const GroupSpec& spec) {
   const HostConfig& config = *env_->config;
   // Before its restart the peer may have answered a leader, which holds a lease for that.
   const bool may_have_promised = !is_new && !only_voter;
-  if (!may_have_promised) ticks_since_leader_ = config.election_timeout_ticks;
+  if (!may_have_promised) ticks_.since_leader = config.election_timeout_ticks;
   raft::Config node_config{
       .id = peer_id_,
       .election_timeout_ticks = config.election_timeout_ticks,
@@ -140,12 +131,7 @@ void Peer::StartNode(const GroupSpec& spec) {
                             .applied = &applied_};
   proposer_.emplace(context);
   truncator_.emplace(context, first_truncation);
-  hibernation_.emplace(
-      context, [this] { return IsIdle(); },
-      [this] {
-        node_->TellCommit();
-        Touch();
-      });
+  hibernation_.emplace(context, &lease_);
   term_ = node_->term();
   writes_.term = stored.hard_state.term;
   writes_.vote = stored.hard_state.vote;
@@ -153,6 +139,8 @@ void Peer::StartNode(const GroupSpec& spec) {
 
   delegate_->OnStart(this);
   NamePartners();
+  ListLog();
+  TickBy(env_->schedule.now() + 1);
   if (only_voter || (is_new && spec.campaign_at_start)) Campaign();
   Touch();
 }
@@ -168,6 +156,9 @@ void Peer::Retire() {
   if (soft_state_.role == raft::Role::kLeader) env_->metrics->leaders.Decrement();
   env_->metrics->groups.Decrement();
   hibernation_->Stop();
+  env_->schedule.Remove(ticks_.ticket);
+  if (listed_.with_entries) std::erase(env_->with_entries, this);
+  NamePartners();
   env_->delayed_responses.erase(region_id_);
   const absl::Status gone = env_->tenant->GroupNotFound(region_id_);
   proposer_->FailAll(gone);
@@ -192,8 +183,8 @@ GroupStatus Peer::Status() const {
 }
 
 void Peer::Touch() {
-  if (touched_ || retired_) return;
-  touched_ = true;
+  if (listed_.touched || retired_) return;
+  listed_.touched = true;
   env_->touched.push_back(this);
 }
 
@@ -201,7 +192,7 @@ void Peer::Propose(Proposal proposal) {
   if (!proposal.callback) proposal.callback = [](const absl::StatusOr<Applied>&) {};
   if (proposal.came == env::Instant()) proposal.came = env_->round.now;
   if (retired_) return std::move(proposal.callback)(env_->tenant->GroupNotFound(region_id_));
-  if (!hibernation_->StaysHibernatedFor(proposal)) Wake();
+  if (proposal.conf_change || soft_state_.role != raft::Role::kLeader) Wake();
   proposer_->Add(std::move(proposal));
   Touch();
 }
@@ -216,13 +207,12 @@ void Peer::AddRead(ReadRequest read) {
     if (const auto unfit = unfitness(); unfit && unfit->cause != Unfitness::Cause::kCongested)
       return std::move(read.callback)(delegate_->NotLeader(node_->leader()));
   }
-  Wake();
-  hibernation_->OnRead();
   if (lease_.ValidAt(env_->round.now)) {
     env_->metrics->reads_by_lease.Increment();
     std::move(read.callback)(absl::OkStatus());
     return;
   }
+  if (node_->role() == raft::Role::kLeader) Wake();
   env_->metrics->reads_by_index.Increment();
   reads_.Add(std::move(read));
   Touch();
@@ -256,87 +246,42 @@ void Peer::Step(net::Envelope envelope, bool overloaded) {
       return;
     }
   }
+  if (AnswersReadByLease(message)) return;
   const bool from_leader = IsFromLeader(message.body) && message.term >= node_->term();
-  if (!hibernation_->StaysHibernatedFor(envelope)) Wake(/*notify_leader=*/!from_leader);
+  std::optional<Hibernation::Notice> notice = hibernation_->NoticeOf(envelope);
+  if (notice.has_value() && from_leader && !MayHibernate()) notice.reset();
+  if (!notice.has_value() && !hibernation_->Allows(message)) Wake();
   if (from_leader && std::holds_alternative<raft::Heartbeat>(message.body)) {
     truncator_->OnNeededFrom(envelope.log_needed_from);
   }
-  // The lease saves a follower's read a round of heartbeats, as it does the leader's own.
-  if (const auto* read = std::get_if<raft::ReadIndexRequest>(&message.body);
-      read != nullptr && node_->role() == raft::Role::kLeader && lease_.ValidAt(env_->round.now)) {
-    hibernation_->OnRead();
-    Send({peer_id_, message.from, node_->term(),
-          raft::ReadIndexResponse{.read_id = read->read_id, .index = node_->commit()}});
-    // No heartbeat carries the commit index for which the follower now waits.
-    node_->TellCommit();
-    return Touch();
-  }
-  const Hibernation::Notice notice = Hibernation::NoticeOf(envelope);
   if (envelope.lease_ms > 0) lease_.OnFollowerLimit(std::chrono::milliseconds(envelope.lease_ms));
   if (!node_->Step(std::move(message)).ok()) env_->metrics->messages_dropped.Increment();
-  if (from_leader) ticks_since_leader_ = 0;
+  if (from_leader) ticks_.since_leader = 0;
   if (wants_transfer && node_->lead_transferee() != PeerId()) lease_.OnTransferBegun();
-  hibernation_->OnNotice(notice);
+  if (notice.has_value()) {
+    from_leader ? hibernation_->OnOffer(*notice) : hibernation_->OnAgreement(*notice);
+  }
   Touch();
 }
 
-void Peer::Tick() {
-  if ((env_->pulses.now() + region_id_.value()) % HealthMonitor::kPartnerTicks == 0) NamePartners();
-  if (env_->health.handicap != nullptr) MaybeResign();
-  if (hibernated()) {
-    if (const auto awakening = hibernation_->TickHibernated()) return OnAwake(*awakening);
-    if ((env_->pulses.now() + region_id_.value()) % env_->duty_ticks == 0) DoDuties();
-    return;
-  }
-  const env::Instant now = env_->round.now;
-  if (node_->role() == raft::Role::kLeader) {
-    hibernation_->TickLeader(lease_.TakeUsed(), /*is_ready=*/ready_term_ == node_->term());
-  }
-  const uint64_t round_before = node_->HeartbeatRound();
-  node_->SetReluctant(unfitness().has_value());
-  node_->Tick();
-  ticks_since_leader_ = std::min(ticks_since_leader_ + 1, env_->config->election_timeout_ticks);
-  reads_.Tick(now);
-  proposer_->Expire();
-  DoDuties();
-  // The only member of a group sends no heartbeats, but their rounds renew its lease.
-  const bool new_round = node_->HeartbeatRound() != round_before;
-  if (node_->HasReady() || reads_.WantsRound() || new_round) Touch();
-}
-
-void Peer::DoDuties() {
-  delegate_->OnTick();
-  truncator_->MaybeTruncate();
-  truncator_->TrimCache();
-}
-
-bool Peer::IsIdle() const {
-  const Index last = node_->last_index();
-  return applied_.index == last && node_->commit() == last && writes_.under_way == 0 &&
-         proposer_->empty() && reads_.empty() && !truncator_->installing() &&
-         delegate_->MayHibernate();
-}
-
-void Peer::Wake(bool notify_leader) {
-  if (const auto awakening = hibernation_->Wake(notify_leader)) OnAwake(*awakening);
-}
-
-void Peer::OnAwake(const Hibernation::Awakening& awakening) {
+// The lease saves a follower's read a round of heartbeats, as it does the leader's own.
+bool Peer::AnswersReadByLease(const raft::Message& message) {
+  const auto* read = std::get_if<raft::ReadIndexRequest>(&message.body);
+  if (read == nullptr || node_->role() != raft::Role::kLeader || !lease_.ValidAt(env_->round.now))
+    return false;
+  Send({peer_id_, message.from, node_->term(),
+        raft::ReadIndexResponse{.read_id = read->read_id, .index = node_->commit()}});
+  // No heartbeat carries the commit index for which the follower now waits.
+  node_->TellCommit();
   Touch();
-  ticks_since_leader_ =
-      std::min(ticks_since_leader_ + awakening.silent_ticks, env_->config->election_timeout_ticks);
-  if (!awakening.notifies_leader) return;
-  // A response without a heartbeat: the leader's node ignores it, but any message wakes the group.
-  Send({.from = peer_id_,
-        .to = node_->leader(),
-        .term = node_->term(),
-        .body = raft::HeartbeatResponse{.round = 0}});
+  return true;
 }
 
 void Peer::OnPersisted(PersistedAppend append) {
   CHECK_GT(writes_.under_way, 0u);
   --writes_.under_way;
   log_->OnPersisted(append.token);
+  ListLog();
   if (append.snapshot) {
     // Before the node is notified and returns entries that follow the snapshot.
     proposer_->appended().OnSnapshot(append.snapshot->meta.index);
@@ -352,11 +297,11 @@ void Peer::OnApplied(GroupApplied applied) {
     truncator_->set_installing(false);
     delegate_->OnConfChanged(*applied.installed);
   }
+  if (!applied.events.empty()) Wake();
   // Members and effects (a split) should be the same everywhere soon, and not only with the next
   // heartbeat. Sent before the members change, so that removed members learn it too, and all others
   // from a leader that removes itself and steps down.
   if (!applied.events.empty() && node_->role() == raft::Role::kLeader) {
-    Wake();
     node_->TellCommit();
     commit_.told = std::max(commit_.told, applied.at.index);
   }
@@ -368,7 +313,7 @@ void Peer::OnApplied(GroupApplied applied) {
     truncator_->OnEffect(event.index);
     delegate_->OnApplied(std::move(event.effect));
   }
-  if (!applied.events.empty()) NamePartners();
+  if (!applied.events.empty() || applied.installed) NamePartners();
   applied_ = applied.at;
   HandOverBeforeLeavingJoint();
   node_->OnApplied(applied_.index);
@@ -416,11 +361,26 @@ StoreId Peer::StoreOf(PeerId peer) const {
 }
 
 void Peer::NamePartners() {
+  std::map<StoreId, uint32_t>& partners = env_->health.partners;
+  for (const StoreId store : std::exchange(listed_.partners, {})) {
+    if (--partners[store] == 0) partners.erase(store);
+  }
+  if (retired_) return;
   for (const PeerId voter : node_->conf_state().voters) {
     const StoreId store = voter == peer_id_ ? StoreId() : StoreOf(voter);
-    if (store != StoreId() && store != env_->config->store_id)
-      env_->health.contacts.partners.insert(store);
+    if (store == StoreId() || store == env_->config->store_id) continue;
+    listed_.partners.push_back(store);
+    ++partners[store];
   }
+}
+
+void Peer::ListLog() {
+  if (!std::exchange(listed_.with_entries, true)) env_->with_entries.push_back(this);
+}
+
+bool Peer::MaybeUnlistLog() {
+  listed_.with_entries = truncator_->has_entries();
+  return !listed_.with_entries;
 }
 
 ApplyRound& Peer::ApplyRoundOf() {

@@ -22,6 +22,7 @@
 #include <optional>
 #include <vector>
 
+#include "absl/container/inlined_vector.h"
 #include "common/multiraft/fitness.h"
 #include "common/multiraft/hibernation.h"
 #include "common/multiraft/host.h"
@@ -54,7 +55,16 @@ class Peer final : public PeerHandle {
   void AddRead(ReadRequest read);
   // `overloaded`: too much waits to be applied; entries are dropped as if the network had.
   void Step(net::Envelope envelope, bool overloaded);
+  // Called when the worker's schedule has this peer due.
   void Tick();
+  // Something has happened to the group, which may leave it periodic work.
+  void NoteUse();
+  void OnDeparture(const Departure& departure);
+  void OnSessionsEnded();
+  // Called each tick while this host has a handicap.
+  void MaybeResign();
+  // Takes this peer off the worker's list of logs if its own is empty, and returns whether it is.
+  bool MaybeUnlistLog();
   void OnPersisted(PersistedAppend append);
   void OnApplied(GroupApplied applied);
   void OnFetched(raftlog::FetchedEntries fetched);
@@ -94,14 +104,26 @@ class Peer final : public PeerHandle {
   void Touch();
   ApplyRound& ApplyRoundOf();
   void StartReads();
-  // Periodic work, whether the group is hibernated or not.
-  void DoDuties();
   // Returns 0 if the store is not known.
   StoreId StoreOf(PeerId peer) const;
   void NamePartners();
-  bool IsIdle() const;
-  void Wake(bool notify_leader = true);
-  void OnAwake(const Hibernation::Awakening& awakening);
+  void ListLog();
+  // Returns false if the message is for the node.
+  bool AnswersReadByLease(const raft::Message& message);
+
+  // Time (peer_ticks.cc).
+  void TickBy(uint64_t tick);
+  void TickAwake();
+  void TickHibernated();
+  bool IsSteady() const;
+  bool MayHibernate() const;
+  void TellCommitWithoutHeartbeats();
+  // Periodic work, whether the group is hibernated or not.
+  void DoDuties();
+  // These return the numbers of ticks, for a hibernated peer.
+  uint64_t NextDuties() const;
+  uint64_t NextTick() const;
+  void Wake();
 
   // Ready.
   void HandleReady(raft::Ready ready);
@@ -128,7 +150,6 @@ class Peer final : public PeerHandle {
   absl::Status StartTransfer(PeerId target);
   // None unless this host cannot serve the group, while a quorum of the other voters could.
   std::optional<Unfitness> unfitness() const;
-  void MaybeResign();
   PeerId FittestOf(std::vector<PeerId> successors) const;
 
   // Constant after construction.
@@ -160,8 +181,13 @@ class Peer final : public PeerHandle {
     std::optional<raft::HardState> deferred;
     Index last_large;  // The end of the last append for which a narrow link would take seconds.
   } writes_;
-  // Ticks since a leader's last message; a peer that may have just answered one must not campaign.
-  uint32_t ticks_since_leader_ = 0;
+  struct {
+    TickSchedule<Peer>::Ticket ticket;
+    uint64_t duties_at = 0;        // The tick of a hibernated peer's next periodic work.
+    uint64_t committed_bytes = 0;  // Since the last periodic work.
+    // Since a leader's last message; a peer that may have just answered one must not campaign.
+    uint32_t since_leader = 0;
+  } ticks_;
   // The last time that this peer began to resign, and how often it has lately.
   struct {
     Term term;
@@ -178,7 +204,12 @@ class Peer final : public PeerHandle {
     uint64_t withheld_bytes = 0;  // The size of the entries whose commit waits for a heartbeat.
   } commit_;
   MessageCounts messages_sent_ = {};
-  bool touched_ = false;
+  // Where the worker's environment has this peer.
+  struct {
+    bool touched = false;
+    bool with_entries = false;
+    absl::InlinedVector<StoreId, 2> partners;
+  } listed_;
   bool retired_ = false;
 };
 

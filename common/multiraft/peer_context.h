@@ -16,10 +16,11 @@
 #include "common/env/log_window.h"
 #include "common/multiraft/apply_task.h"
 #include "common/multiraft/health_monitor.h"
-#include "common/multiraft/hibernation_keeper.h"
 #include "common/multiraft/host.h"
 #include "common/multiraft/host_metrics.h"
 #include "common/multiraft/peer_message.h"
+#include "common/multiraft/session_book.h"
+#include "common/multiraft/tick_schedule.h"
 #include "common/net/envelope.h"
 #include "common/raft/raw_node.h"
 #include "common/raftlog/entry_cache.h"
@@ -27,6 +28,8 @@
 #include "common/raftlog/log_engine.h"
 
 namespace flotilla::multiraft {
+
+class Peer;
 
 // What one round of a raft worker collects from all the peers that it touched, to hand it on in one
 // piece: one log write, one apply round a worker.
@@ -96,13 +99,16 @@ struct PeerEnvironment {
   env::Random random{0};
   uint64_t next_read_id = 0;
   Incarnation last_incarnation;
-  PulseBook pulses;
+  SessionBook sessions;
+  TickSchedule<Peer> schedule;
   struct {
     HealthMonitor* monitor = nullptr;
     Contacts contacts;
+    // The number of groups in which each other store has a voter.
+    std::map<StoreId, uint32_t> partners;
     std::shared_ptr<const Handicap> handicap;  // As of this tick; null: none.
   } health;
-  // Hibernated peers do their periodic work once per this many ticks.
+  // Hibernated peers that are in use do their periodic work once per this many ticks.
   uint32_t duty_ticks = 1;
   // The size of the entries committed since the last tick whose commit followers learn late.
   uint64_t withheld_bytes = 0;
@@ -111,7 +117,9 @@ struct PeerEnvironment {
   // See Peer::DelaysResponse.
   std::map<RegionId, net::Envelope> delayed_responses;
   // Peers that have something to Advance, filled by Peer::Touch; null where one left meanwhile.
-  std::vector<class Peer*> touched;
+  std::vector<Peer*> touched;
+  // Peers whose logs may have entries to truncate.
+  std::vector<Peer*> with_entries;
   Round round;
 
   bool IsLogStalled() const {

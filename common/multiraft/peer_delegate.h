@@ -31,7 +31,7 @@ class PeerHandle {
   virtual ~PeerHandle() = default;
   virtual const raft::RawNode& node() const = 0;
   virtual Index applied() const = 0;
-  // The group is hibernated: store-level heartbeats replace its own (hibernation_keeper.h).
+  // The group is hibernated: sessions between its stores replace its heartbeats (hibernation.h).
   virtual bool hibernated() const = 0;
   virtual void Propose(Proposal proposal) = 0;
   virtual void Campaign() = 0;
@@ -93,10 +93,15 @@ class PeerDelegate {
   // An effect of an applied command, in log order and visible; also while the group is removed.
   virtual void OnApplied(std::unique_ptr<AppliedEffect> effect) = 0;
   virtual void OnConfChanged(const raft::ConfState& conf_state) = 0;
-  // Does the tenant allow the group to hibernate? Called on each member when nothing is pending.
+  // Does the tenant allow the group to hibernate? Called on each member, and again with each
+  // OnTick.
   virtual bool MayHibernate() const { return true; }
-  // After each tick of the group; while it is hibernated, once a second or every ten ticks.
+  // A hibernation has ended. Until now all members were alive, or up to an election timeout ago.
+  virtual void OnWake() {}
+  // After each tick of the group. While it is hibernated, only within a second after it was used,
+  // and at NextTick.
   virtual void OnTick() = 0;
+  virtual env::Instant NextTick() const { return env::Instant::max(); }
   // The group is removed from the host; no more calls.
   virtual void OnStop() = 0;
 };

@@ -39,7 +39,7 @@ std::optional<Unfitness> Peer::unfitness() const {
 void Peer::MaybeResign() {
   if (node_->role() != raft::Role::kLeader) return;
   const uint64_t timeout = env_->config->election_timeout_ticks;
-  const uint64_t ticks = env_->pulses.now() - resigned_.tick;
+  const uint64_t ticks = env_->schedule.now() - resigned_.tick;
   if (ticks > kResignationMemory * timeout) resigned_ = {};
   std::optional<Unfitness> unfit = unfitness();
   if (!unfit.has_value()) return;
@@ -48,7 +48,7 @@ void Peer::MaybeResign() {
              unfit->reason);
     env_->metrics->resignations.Increment();
     resigned_.term = node_->term();
-    resigned_.tick = env_->pulses.now();
+    resigned_.tick = env_->schedule.now();
     if (unfit->cause == Unfitness::Cause::kBlocked) {
       resigned_.count = std::min(resigned_.count + 1, kMaxPatienceDoublings);
     }
@@ -149,9 +149,9 @@ absl::Status Peer::StartTransfer(PeerId target) {
 void Peer::Campaign() {
   if (node_->role() == raft::Role::kLeader) return;
   Wake();
-  if (ticks_since_leader_ < env_->config->election_timeout_ticks) {
+  if (ticks_.since_leader < env_->config->election_timeout_ticks) {
     LOG_DEBUG("region {}: no campaign, the last message of a leader is {} ticks old", region_id_,
-              ticks_since_leader_);
+              ticks_.since_leader);
     return;
   }
   node_->Campaign().IgnoreError();

@@ -13,7 +13,6 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "common/multiraft/apply_task.h"
-#include "common/multiraft/hibernation_keeper.h"
 #include "common/multiraft/host.h"
 #include "common/multiraft/peer_delegate.h"
 #include "common/multiraft/proposal.h"
@@ -44,11 +43,6 @@ struct IndexRead {
 // A Raft message of another store.
 struct Received {
   net::Envelope envelope;
-};
-
-// A store-level heartbeat of a remote raft worker: concerns all groups here that rely on it.
-struct Pulse {
-  PulseBook::Worker from;
 };
 
 // --- Control: rare, always taken -----------------------------------------------------------------
@@ -104,7 +98,7 @@ struct PeerWork {
   RegionId region_id;
   absl::AnyInvocable<void(PeerDelegate&, PeerHandle&) &&> work;
 };
-// A Raft tick: concerns all groups of the worker.
+// A Raft tick, for the groups of the worker that are due.
 struct TickAll {};
 
 // --- Completions: bounded by what is under way, always taken -------------------------------------
@@ -133,7 +127,7 @@ struct GroupStopped {
 };
 
 using PeerMessage =
-    std::variant<ProposeRequest, IndexRead, Received, Pulse, StartGroup, StopGroup, TransferRequest,
+    std::variant<ProposeRequest, IndexRead, Received, StartGroup, StopGroup, TransferRequest,
                  CampaignRequest, TruncateRequest, TruncateAll, SnapshotReport, UnreachableReport,
                  InspectRequest, PeerWork, TickAll, Persisted, AppliedGroups, GroupStopped,
                  raftlog::FetchedEntries>;

@@ -22,7 +22,7 @@ bool HoldsConfChange(const std::vector<raft::Entry>& entries) {
 }  // namespace
 
 void Peer::Advance() {
-  touched_ = false;
+  listed_.touched = false;
   proposer_->ProposeWaiting([this](PeerId successor) { StartTransfer(successor).IgnoreError(); });
   StartReads();
   while (node_->HasReady()) {
@@ -37,6 +37,7 @@ void Peer::Advance() {
   MaybeLeaderReady();
   UpdateLease();
   log_->DropFetched();
+  NoteUse();
 }
 
 // --- Reads ---------------------------------------------------------------------------------------
@@ -217,13 +218,13 @@ void Peer::HandleCommitted(std::vector<raft::Entry> entries) {
     }
   }
   if (node_->role() == raft::Role::kLeader) WithholdCommit(task.entries.back().index, task.bytes);
+  ticks_.committed_bytes += task.bytes;
   ApplyRound& round = ApplyRoundOf();
   round.bytes += task.bytes;
   round.tasks.push_back(std::move(task));
 }
 
 bool Peer::Outgoing(raft::Message& message, net::Envelope& envelope) {
-  hibernation_->AddNotice(message, envelope);
   // No commit index beyond the applied one is sent: see the head of peer.h.
   if (auto* append = std::get_if<raft::AppendRequest>(&message.body)) {
     append->commit = std::min(append->commit, CommitToSendWith(*append));
@@ -245,6 +246,7 @@ bool Peer::Outgoing(raft::Message& message, net::Envelope& envelope) {
   envelope.from_store = env_->config->store_id;
   envelope.message = std::move(message);
   if (delegate_->AddressMessage(envelope)) {
+    hibernation_->AddNotice(envelope);
     env_->metrics->messages_sent.Increment();
     ++messages_sent_[envelope.message.body.index()];
     return true;
@@ -286,10 +288,9 @@ void Peer::WithholdCommit(Index index, uint64_t bytes) {
 }
 
 // An append without entries is sent to tell the commit index. One with a change of members must
-// tell that the previous change is committed (DeferCommit). A hibernated group has no heartbeats.
+// tell that the previous change is committed (DeferCommit).
 Index Peer::CommitToSendWith(const raft::AppendRequest& append) const {
-  if (hibernated() || append.entries.empty() || HoldsConfChange(append.entries))
-    return applied_.index;
+  if (append.entries.empty() || HoldsConfChange(append.entries)) return applied_.index;
   return std::min(applied_.index, std::max({commit_.due, commit_.told, commit_.owed}));
 }
 

@@ -87,6 +87,8 @@ class Replicator {
   // A linearizable read: on a leader with a lease at once, else by ReadIndex; on a follower by
   // asking the leader.
   virtual void Read(RegionId region_id, ReadRequest request) = 0;
+  // The group's delegate gets a tick within a second, even if the group is hibernated.
+  virtual void NoteUse(RegionId /*region_id*/) {}
 };
 
 }  // namespace flotilla::multiraft

@@ -32,14 +32,13 @@ RaftWorker::RaftWorker(int number, WorkerInbox* inbox, WorkerSinks sinks,
   env_.tenant = sinks_.tenant;
   env_.entry_cache = &entry_cache_;
   env_.next_read_id = env_.random.Next() >> 1;
-  // A number that no other worker has, nor this one after a restart.
-  env_.pulses = PulseBook(env_.random.Fork("pulses").Next() | 1, env_.config->heartbeat_ticks);
   env_.duty_ticks = static_cast<uint32_t>(
       std::clamp<int64_t>(std::chrono::seconds(1) / env_.config->tick_interval, 1, 10));
   env_.round.apply.resize(sinks_.apply_workers.size());
 }
 
-RaftWorker::~RaftWorker() = default;
+// Each peer would search the list for itself.
+RaftWorker::~RaftWorker() { env_.with_entries.clear(); }
 
 bool RaftWorker::RunOnce() {
   inbox_->TakeAll(taken_);
@@ -159,11 +158,6 @@ void RaftWorker::Handle(Received& message) {
   }
 }
 
-void RaftWorker::Handle(Pulse& message) {
-  env_.metrics->pulses_received.Increment();
-  env_.pulses.OnPulse(message.from);
-}
-
 void RaftWorker::Handle(StartGroup& message) {
   const RegionId region_id = message.spec->region_id;
   CHECK(!peers_.contains(region_id) && !stopping_.contains(region_id))
@@ -231,10 +225,17 @@ void RaftWorker::Handle(TruncateRequest& message) {
 
 void RaftWorker::Handle(TruncateAll& message) { truncations_.push_back(message); }
 
-void RaftWorker::TruncateAllInTime() {
+// A hibernated group that is not used does not look at its log by itself.
+void RaftWorker::TruncateLogs() {
   const auto is_due = [this](const TruncateAll& one) { return one.not_before <= env_.round.now; };
-  if (std::erase_if(truncations_, is_due) == 0) return;
-  for (Peer* peer : in_order_) peer->truncator().TruncateBeforeFlush();
+  const bool has_flushed = std::erase_if(truncations_, is_due) > 0;
+  const bool is_tight = env_.schedule.now() % env_.duty_ticks == 0 &&
+                        env_.log_usage->bytes() > env_.config->max_total_log_bytes / 2;
+  if (!has_flushed && !is_tight) return;
+  std::erase_if(env_.with_entries, [has_flushed](Peer* peer) {
+    has_flushed ? peer->truncator().TruncateBeforeFlush() : peer->truncator().MaybeTruncate();
+    return peer->MaybeUnlistLog();
+  });
 }
 
 void RaftWorker::Handle(SnapshotReport& message) {
@@ -264,7 +265,10 @@ void RaftWorker::Handle(InspectRequest& message) {
 }
 
 void RaftWorker::Handle(PeerWork& message) {
-  if (Peer* peer = Find(message.region_id)) std::move(message.work)(peer->delegate(), *peer);
+  if (Peer* peer = Find(message.region_id)) {
+    std::move(message.work)(peer->delegate(), *peer);
+    peer->NoteUse();
+  }
 }
 
 void RaftWorker::Handle(TickAll&) {
@@ -273,25 +277,31 @@ void RaftWorker::Handle(TickAll&) {
   if (env_.disk != nullptr) space = {env_.disk->capacity(), env_.disk->available()};
   env_.total_log_limit = TotalLogLimit(*env_.config, *env_.log_usage, space);
   env_.metrics->log_limit_bytes.Set(static_cast<double>(env_.total_log_limit));
-  env_.pulses.Tick();
   env_.withheld_bytes = 0;
   // Followers catch up slowly even if other groups keep the apply queue long.
-  if (env_.pulses.now() % env_.duty_ticks == 0) SendDelayedResponses();
+  if (env_.schedule.now() % env_.duty_ticks == 0) SendDelayedResponses();
+  for (const auto& [store, groups] : env_.health.partners)
+    env_.health.contacts.partners.insert(store);
   env_.health.monitor->TakeContacts(env_.health.contacts);
   env_.health.handicap = env_.health.monitor->handicap();
+  // The peers that these wake get this tick too, which they must not have counted yet.
+  FollowSessions();
+  if (env_.health.handicap != nullptr) {
+    for (Peer* peer : in_order_) peer->MaybeResign();
+  }
   TickInTurn();
   // The gauge is the sum over all workers.
   const auto cached = static_cast<double>(entry_cache_.bytes());
   env_.metrics->entry_cache_bytes.Increment(cached - std::exchange(reported_cache_bytes_, cached));
-  SendPulses();
-  TruncateAllInTime();
+  TruncateLogs();
 }
 
-void RaftWorker::SendPulses() {
-  for (const StoreId store : env_.pulses.Due()) {
-    env_.metrics->pulses_sent.Increment();
-    env_.round.messages.push_back(net::MakePulse(env_.config->store_id, store, env_.pulses.self()));
-  }
+void RaftWorker::FollowSessions() {
+  const bool has_lost_one = env_.sessions.Update([this](const Departure& departure) {
+    if (Peer* peer = Find(departure.region_id)) peer->OnDeparture(departure);
+  });
+  if (!has_lost_one) return;
+  for (Peer* peer : in_order_) peer->OnSessionsEnded();
 }
 
 // Where more heartbeats leave at once than a receiver has room for, those of the groups that are
@@ -300,11 +310,8 @@ void RaftWorker::SendPulses() {
 // as can be, whatever part is lost (Knuth, The Art of Computer Programming 3, 6.4, theorem S).
 void RaftWorker::TickInTurn() {
   constexpr double kGoldenSection = 0.6180339887498949;
-  tick_start_ += kGoldenSection / env_.config->heartbeat_ticks;
-  if (tick_start_ >= 1) tick_start_ -= 1;
-  const auto start = static_cast<size_t>(tick_start_ * static_cast<double>(in_order_.size()));
-  for (size_t i = start; i < in_order_.size(); ++i) in_order_[i]->Tick();
-  for (size_t i = 0; i < start; ++i) in_order_[i]->Tick();
+  env_.schedule.Advance(kGoldenSection / env_.config->heartbeat_ticks,
+                        [](Peer& peer) { peer.Tick(); });
 }
 
 void RaftWorker::Handle(Persisted& message) {

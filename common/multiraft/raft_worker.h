@@ -61,7 +61,6 @@ class RaftWorker final : public env::Stage {
   void Handle(ProposeRequest& message) { gatherer_.Add(std::move(message)); }
   void Handle(IndexRead& message);
   void Handle(Received& message);
-  void Handle(Pulse& message);
   void Handle(StartGroup& message);
   void Handle(StopGroup& message);
   void Handle(TransferRequest& message);
@@ -88,9 +87,9 @@ class RaftWorker final : public env::Stage {
   void ProposeGathered();
   void Propose(ProposeRequest& message);
   void FinishStop(RegionId region_id, StopRequest request);
+  void FollowSessions();
   void TickInTurn();
-  void SendPulses();
-  void TruncateAllInTime();
+  void TruncateLogs();
   void ReportUnreachableStores();
   void Flush();
   void SubmitLogWrite();
@@ -107,7 +106,6 @@ class RaftWorker final : public env::Stage {
   absl::flat_hash_map<RegionId, std::unique_ptr<Peer>> peers_;
   // Peers in the order in which they were added, so that work on all of them is deterministic.
   std::vector<Peer*> in_order_;
-  double tick_start_ = 0;                 // Where in in_order_ the last tick began, from 0 to 1.
   std::vector<StoreId> unreachable_;      // Reported in this round.
   std::vector<TruncateAll> truncations_;  // Requests whose time has not come yet.
   // Groups whose state machine has not answered the StopApplying yet.

@@ -69,8 +69,9 @@ void ReadQueue::Serve(Index applied, env::Instant now) {
   }
 }
 
-void ReadQueue::Tick(env::Instant now) {
-  if (empty()) return;
+bool ReadQueue::Tick(env::Instant now) {
+  if (empty()) return false;
+  bool has_repeated = false;
   AnswerExpired(waiting_, now);
   for (Indexed& indexed : indexed_) AnswerExpired(indexed.reads, now);
   for (auto it = asked_.begin(); it != asked_.end();) {
@@ -80,10 +81,12 @@ void ReadQueue::Tick(env::Instant now) {
     } else if (++it->ticks > retry_ticks_) {
       WaitAgain(std::move(*it));
       it = asked_.erase(it);
+      has_repeated = true;
     } else {
       ++it;
     }
   }
+  return has_repeated;
 }
 
 void ReadQueue::FailAll(const absl::Status& error) {

@@ -45,7 +45,8 @@ class ReadQueue {
   void Serve(Index applied, env::Instant now);
 
   // Repeats rounds that have waited too long for their index, and fails reads past their deadline.
-  void Tick(env::Instant now);
+  // Returns whether it has repeated a round.
+  bool Tick(env::Instant now);
   void FailAll(const absl::Status& error);
   // Fails the reads that no round was asked for, except those that await a leader.
   void FailWaiting(const absl::Status& error);

@@ -8,7 +8,7 @@ bool WorkerInbox::TryPush(PeerMessage&& message) {
 }
 
 void WorkerInbox::Push(PeerMessage&& message) {
-  // A tick visits all groups, and the other rare messages may have to wait for the engines.
+  // A tick may visit all groups, and the other rare messages may have to wait for the engines.
   size_t weight = kLightWeight + 1;
   if (const auto* persisted = std::get_if<Persisted>(&message)) weight = persisted->appends.size();
   if (const auto* applied = std::get_if<AppliedGroups>(&message)) weight = applied->groups.size();

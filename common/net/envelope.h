@@ -19,16 +19,6 @@ struct Epoch {
   bool operator==(const Epoch&) const = default;
 };
 
-// Hibernation fields of a message (common/multiraft/hibernation_keeper.h).
-struct HibernationNote {
-  // Identifies the sender's raft worker in this run of its process; 0: not set.
-  uint64_t worker = 0;
-  // On a heartbeat: the last log index at which the receiver may hibernate. On its response: the
-  // index at which the sender hibernates.
-  Index at;
-  bool operator==(const HibernationNote&) const = default;
-};
-
 struct Envelope {
   RegionId region_id;
   StoreId from_store;
@@ -42,33 +32,24 @@ struct Envelope {
   uint32_t lease_ms = 0;
   // On a heartbeat: the first log index that a lagging member lacks. 0: none lags.
   Index log_needed_from;
-  HibernationNote hibernation;
-  // On an append or its response: the sender stays hibernated.
-  bool stays_hibernated = false;
+  // On a heartbeat that offers hibernation, or a response that accepts it: the sender's epoch in
+  // its session with the receiver (common/multiraft/hibernation.h). 0: it does neither.
+  uint64_t session_epoch = 0;
   raft::Message message;
 };
 
-// A raft worker's store-level heartbeat for all hibernated groups: an envelope without a region.
-inline Envelope MakePulse(StoreId from, StoreId to, uint64_t worker) {
-  Envelope pulse;
-  pulse.from_store = from;
-  pulse.to_store = to;
-  pulse.hibernation.worker = worker;
-  pulse.message.body = raft::HeartbeatResponse{};  // Not looked at.
-  return pulse;
-}
-inline bool IsPulse(const Envelope& envelope) { return envelope.region_id == RegionId(); }
-
-// A pulse that carries a liveness.v1.Probe. Its body only selects the connection.
+// An envelope without a region, which carries a liveness.v1.Probe. Its body only selects the
+// connection.
 inline Envelope MakeProbe(StoreId from, StoreId to, Bytes probe, bool is_beside_entries = false) {
-  Envelope envelope = MakePulse(from, to, /*worker=*/0);
+  Envelope envelope;
+  envelope.from_store = from;
+  envelope.to_store = to;
   envelope.context = std::move(probe);
+  envelope.message.body = raft::HeartbeatResponse{};
   if (is_beside_entries) envelope.message.body = raft::AppendResponse{};
   return envelope;
 }
-inline bool IsProbe(const Envelope& envelope) {
-  return IsPulse(envelope) && !envelope.context.empty();
-}
+inline bool IsProbe(const Envelope& envelope) { return envelope.region_id == RegionId(); }
 
 }  // namespace flotilla::net
 

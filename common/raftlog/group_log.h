@@ -78,6 +78,7 @@ class GroupLog final : public raft::LogReader {
   // Call every few seconds. A group that sent no stored entries since the last call leaves its
   // share of catch_up_bytes to the others.
   void MaybeEndCatchUp();
+  bool has_catch_up() const { return catch_up_ != CatchUp::kNone; }
 
   raft::EntryId truncated() const override { return truncated_; }
   Index last_index() const override { return last_.index; }

@@ -311,11 +311,7 @@ void EncodeEnvelope(const net::Envelope& envelope, raft::v1::Envelope* out) {
   out->set_disk_full(envelope.disk_full);
   out->set_lease_ms(envelope.lease_ms);
   out->set_log_needed_from(envelope.log_needed_from.value());
-  out->set_stays_resting(envelope.stays_hibernated);
-  if (envelope.hibernation.worker != 0) {
-    out->mutable_rest()->set_worker(envelope.hibernation.worker);
-    out->mutable_rest()->set_at(envelope.hibernation.at.value());
-  }
+  out->set_session_epoch(envelope.session_epoch);
   wire::Message* message = out->mutable_message();
   message->set_from(envelope.message.from.value());
   message->set_to(envelope.message.to.value());
@@ -326,8 +322,6 @@ void EncodeEnvelope(const net::Envelope& envelope, raft::v1::Envelope* out) {
 void AddToBatch(const net::Envelope& envelope, raft::v1::EnvelopeBatch* out) {
   if (net::IsProbe(envelope)) {
     out->add_probes()->assign(envelope.context.view());
-  } else if (net::IsPulse(envelope)) {
-    out->add_pulses(envelope.hibernation.worker);
   } else {
     EncodeEnvelope(envelope, out->add_envelopes());
   }
@@ -354,8 +348,7 @@ absl::StatusOr<net::Envelope> DecodeEnvelope(raft::v1::Envelope* in, StoreId fro
   envelope.disk_full = in->disk_full();
   envelope.lease_ms = in->lease_ms();
   envelope.log_needed_from = Index(in->log_needed_from());
-  envelope.stays_hibernated = in->stays_resting();
-  envelope.hibernation = {in->rest().worker(), Index(in->rest().at())};
+  envelope.session_epoch = in->session_epoch();
   envelope.message.from = PeerId(message->from());
   envelope.message.to = PeerId(message->to());
   envelope.message.term = Term(message->term());

@@ -28,7 +28,7 @@ inline constexpr uint64_t kMaxRaftNumber = uint64_t{1} << 62;
 
 // The stores are not part of an envelope on the wire: its batch names them once.
 void EncodeEnvelope(const net::Envelope& envelope, raft::v1::Envelope* out);
-// A pulse or any other envelope, as a part of `out`.
+// A probe or any other envelope, as a part of `out`.
 void AddToBatch(const net::Envelope& envelope, raft::v1::EnvelopeBatch* out);
 
 // InvalidArgument if no peer can have sent it.

@@ -24,8 +24,8 @@ void AddNumbers(std::initializer_list<uint64_t> numbers, Packed* out) {
 void AddHead(Packed::Kind kind, const net::Envelope& envelope, Packed* out) {
   const raft::Message& message = envelope.message;
   AddNumbers({static_cast<uint64_t>(kind), envelope.region_id.value(), envelope.epoch.conf_ver,
-              envelope.epoch.version, envelope.lease_ms, envelope.stays_hibernated ? 1u : 0u,
-              message.from.value(), message.to.value(), message.term.value()},
+              envelope.epoch.version, envelope.lease_ms, 0, message.from.value(),
+              message.to.value(), message.term.value()},
              out);
 }
 
@@ -77,7 +77,7 @@ absl::Status UnpackOne(PackedReader& in, net::Envelope& envelope) {
   envelope.region_id = RegionId(in.Number());
   envelope.epoch = {in.Number(), in.Number()};
   envelope.lease_ms = static_cast<uint32_t>(in.Number());
-  envelope.stays_hibernated = in.Number() != 0;
+  in.Number();
   raft::Message& message = envelope.message;
   message.from = PeerId(in.Number());
   message.to = PeerId(in.Number());
@@ -112,7 +112,7 @@ void ReserveForPacking(size_t messages, size_t bytes, Packed* out) {
 
 bool TryPack(const net::Envelope& envelope, Packed* out) {
   if (!envelope.context.empty() || envelope.disk_full || envelope.log_needed_from != Index() ||
-      envelope.hibernation != net::HibernationNote{}) {
+      envelope.session_epoch != 0) {
     return false;
   }
   const raft::MessageBody& body = envelope.message.body;

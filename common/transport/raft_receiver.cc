@@ -99,9 +99,8 @@ void RaftReceiver::DeliverMessages(raft::v1::EnvelopeBatch& batch) const {
     malformed_.Increment();
     LOG_WARN("raft message from store {} is dropped: {}", from, malformed.ToString());
   };
-  int count = batch.envelopes_size() + batch.pulses_size() + batch.probes_size();
+  int count = batch.envelopes_size() + batch.probes_size();
   const env::WakeGate::Hold hold(gate_);
-  for (const uint64_t worker : batch.pulses()) handler_(net::MakePulse(from, store_id_, worker));
   for (std::string& probe : *batch.mutable_probes())
     handler_(net::MakeProbe(from, store_id_, Bytes(probe)));
   const absl::Status unpacked =

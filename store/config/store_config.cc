@@ -243,9 +243,9 @@ void AddRaft(config::OptionSet& options, StoreConfig& config) {
               {1, 100});
   options.Add(&config.raft.rest_after,
               {"raft.rest-after",
-               "A region without reads for this time, or for as long as it was being read, "
-               "hibernates: its replicas exchange no heartbeats until it is read or written often, "
-               "or one of their stores is lost. 0: never."},
+               "A region whose replicas have kept up for this time hibernates: they exchange no "
+               "heartbeats until one falls behind, the region changes, or one of their stores is "
+               "lost. 0: never."},
               {milliseconds(0), milliseconds(24 * 3'600'000)});
   options.Add(&config.raft.max_gather,
               {"raft.max-gather",

@@ -76,7 +76,7 @@ struct StoreConfig {
     std::chrono::milliseconds tick{100};
     uint32_t election_ticks = 10;
     uint32_t heartbeat_ticks = 3;
-    std::chrono::milliseconds rest_after{10'000};
+    std::chrono::milliseconds rest_after{300};
     std::chrono::milliseconds max_gather{5};
     uint64_t max_entry_bytes = 8ull << 20;
     uint64_t entry_cache_bytes = 0;

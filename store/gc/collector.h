@@ -6,8 +6,7 @@
 // piece by piece without latches; where it finds garbage, it looks again under the latches of those
 // keys and proposes the deletions. Then it counts the records that a later safe point will make
 // garbage. These and the keys written since are the region's estimated garbage: with none, the
-// region is not read again, and with little, only once in kLongestPause. Reading does not wake a
-// hibernated region.
+// region is not read again, and with little, only once in kLongestPause.
 //
 // One region at a time. Thread: its own; the accessors are thread-safe.
 #ifndef FLOTILLA_STORE_GC_COLLECTOR_H_

@@ -88,6 +88,7 @@ absl::Status RegionPeer::CheckProposal(const multiraft::Proposal& proposal) {
   const auto header = TakeCommandHeader(command);
   CHECK_OK(header.status());
   if (header->kind == CommandKind::kMerge) {
+    if (handle_->hibernated()) HearMembers();
     return merge_.CheckProposal(region, header->version, command, followers_);
   }
   if (region.merge().IsSource()) return region.CheckNotMerging();
@@ -217,6 +218,7 @@ void RegionPeer::OnRoleChange(const raft::SoftState& state, Term term) {
   published_->ShowLeader(state.leader, term, leads());
   if (state.leader != PeerId()) SawLeader(env_.clock->Now());
   if (leads() != led) followers_.Clear();
+  inspection_.is_needed = true;
   // Traffic from before the election does not count for this leader.
   if (leads() && !led) report_.traffic = MarkTraffic(published_->traffic, *env_.clock);
   if (leads()) ReportLeadership();
@@ -258,7 +260,7 @@ void RegionPeer::OnApplied(std::unique_ptr<multiraft::AppliedEffect> effect) {
       handle_->Propose(std::move(nothing));
       Report();
       // It may still be too large: a split makes only so many regions.
-      env_.split_checker->Check(view_);
+      Measure();
     }
   } else if (const auto* merge = dynamic_cast<const MergeEffect*>(effect.get())) {
     OnMergeStep(*merge);
@@ -282,7 +284,7 @@ void RegionPeer::OnMergeStep(const MergeEffect& effect) {
   const bool is_new = effect.region.version() != view_->region.version();
   if (effect.step == MergeStep::kCommit) {
     PublishJoined(effect.region);
-    if (leads()) env_.split_checker->Check(view_);
+    if (leads()) Measure();
   } else {
     Publish(effect.region);
     // A source whose range the target has already is not in the index, and stays out of it.

@@ -91,7 +91,9 @@ class RegionPeer final : public multiraft::PeerDelegate {
   void OnApplied(std::unique_ptr<multiraft::AppliedEffect> effect) override;
   void OnConfChanged(const raft::ConfState& conf_state) override;
   bool MayHibernate() const override;
+  void OnWake() override { HearMembers(); }
   void OnTick() override;
+  env::Instant NextTick() const override;
   void OnStop() override;
 
   // Another store reports that this peer was removed.
@@ -134,7 +136,10 @@ class RegionPeer final : public multiraft::PeerDelegate {
   void OnInstalled(const Region& region, Index at);
   void SendReport(bool is_routine = false);
   void InspectFollowers(env::Instant now);
-  void CheckGrowth();
+  void Inspect(env::Instant now);
+  void Measure();
+  // During hibernation, the sessions between the stores show that all members are alive.
+  void HearMembers();
   void AskForMembership(env::Instant now);
   void SawLeader(env::Instant now);
 
@@ -164,7 +169,12 @@ class RegionPeer final : public multiraft::PeerDelegate {
     env::Instant next{};
     TrafficMark traffic;  // The traffic that has been reported so far.
   } report_;
-  env::Instant next_inspection_{};
+  struct {
+    env::Instant next{};
+    uint64_t requests = 0;  // As of the last one.
+    bool is_needed = true;  // Also without further requests.
+    env::Instant awaits_size_until{};
+  } inspection_;
   struct {
     env::Instant since{};
     bool has_asked = false;  // The known members were asked meanwhile.

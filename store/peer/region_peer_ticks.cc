@@ -20,6 +20,12 @@ constexpr env::Duration kShortHeartbeatInterval = std::chrono::seconds(2);
 constexpr env::Duration kLongHeartbeatInterval = std::chrono::seconds(10);
 // How often a leader looks at its followers and its growth.
 constexpr env::Duration kInspectInterval = std::chrono::seconds(1);
+// The size of a region whose measurement takes longer goes with its next report.
+constexpr env::Duration kMeasurementTime = std::chrono::seconds(10);
+
+uint64_t CountRequests(const PeerTraffic& traffic) {
+  return traffic.keys_written.load() + traffic.keys_read.load() + traffic.scans.load();
+}
 
 }  // namespace
 
@@ -38,38 +44,62 @@ void RegionPeer::OnTick() {
   if (destroying_) return;
   if (leads() && MustYield()) TransferAway(env_.clock->Now().time_since_epoch() / kInspectInterval);
   const env::Instant now = now_ = env_.clock->Now();
-  // During hibernation store-level heartbeats show that the leader is alive.
-  if (leads() || handle_->hibernated()) SawLeader(now);
-  if (handle_->hibernated()) followers_.AllHeard(now);
-  if (now >= next_inspection_) {
-    next_inspection_ = now + kInspectInterval;
-    if (!leads()) {
-      load_.Reset(published_->traffic);
-      AskForMembership(now);
-    } else if (view_ != nullptr) {
-      // Its log may hold a snapshot, and it may lead, before the snapshot is installed.
-      InspectFollowers(now);
-      CheckGrowth();
-      if (env_.load != nullptr && load_.Inspect(view_, now, *env_.load)) SendReport();
-    }
-  }
+  if (handle_->hibernated()) HearMembers();
+  if (leads()) SawLeader(now);
+  if (now >= inspection_.next) Inspect(now);
   if (!leads() || now < report_.next) return;
   const auto longest = std::min(kLongHeartbeatInterval, *env_.config.heartbeat_interval);
   if (report_.interval < longest) report_.interval = std::min(2 * report_.interval, longest);
   SendReport(/*is_routine=*/report_.interval > kLongHeartbeatInterval);
 }
 
+env::Instant RegionPeer::NextTick() const {
+  if (!leads()) return env::Instant::max();
+  const PeerTraffic& traffic = published_->traffic;
+  const bool needs_inspection = inspection_.is_needed || traffic.range_deleted.load() ||
+                                CountRequests(traffic) != inspection_.requests;
+  return needs_inspection ? std::min(report_.next, inspection_.next) : report_.next;
+}
+
+void RegionPeer::HearMembers() {
+  now_ = env_.clock->Now();
+  SawLeader(now_);
+  followers_.AllHeard(now_);
+}
+
+void RegionPeer::Inspect(env::Instant now) {
+  inspection_.next = now + kInspectInterval;
+  if (!leads()) {
+    load_.Reset(published_->traffic);
+    return AskForMembership(now);
+  }
+  // Its log may hold a snapshot, and it may lead, before the snapshot is installed.
+  if (view_ == nullptr) return;
+  InspectFollowers(now);
+  growth_.SetLimits({*env_.config.check_after_bytes, *env_.config.check_after_keys});
+  if (growth_.ShouldMeasure(*published_)) Measure();
+  if (growth_.IsNews(published_->approximate_bytes.load())) Report();
+  if (env_.load != nullptr && load_.Inspect(view_, now, *env_.load)) SendReport();
+  // The inspection after the last request is needed too, because a region is measured when its
+  // writes have stopped.
+  const uint64_t requests = CountRequests(published_->traffic);
+  inspection_.is_needed = std::exchange(inspection_.requests, requests) != requests ||
+                          load_.is_watching() || !followers_.AllWell() ||
+                          now < inspection_.awaits_size_until;
+  published_->traffic.is_watched = inspection_.is_needed;
+}
+
 void RegionPeer::InspectFollowers(env::Instant now) {
   if (view_->region.meta().peers_size() == 1) return;
-  // Hibernated followers have the whole log.
+  // A follower that lags wakes the group.
   if (handle_->hibernated() && followers_.AllWell()) return;
   if (followers_.Update(handle_->node().Status(), now)) Report();
 }
 
-void RegionPeer::CheckGrowth() {
-  growth_.SetLimits({*env_.config.check_after_bytes, *env_.config.check_after_keys});
-  if (growth_.ShouldMeasure(*published_)) env_.split_checker->Check(view_);
-  if (growth_.IsNews(published_->approximate_bytes.load())) Report();
+void RegionPeer::Measure() {
+  env_.split_checker->Check(view_);
+  inspection_.is_needed = true;
+  inspection_.awaits_size_until = env_.clock->Now() + kMeasurementTime;
 }
 
 void RegionPeer::AskForMembership(env::Instant now) {
@@ -101,6 +131,7 @@ void RegionPeer::SendReport(bool is_routine) {
   if (view_ == nullptr || destroying_) return;
   const env::Instant now = env_.clock->Now();
   report_.next = now + report_.interval;
+  if (handle_->hibernated()) HearMembers();
   followers_.Update(handle_->node().Status(), now);
   growth_.OnReported(published_->approximate_bytes.load());
   // With the term in which it became the leader: the node may have learned of a later one

@@ -88,6 +88,8 @@ class LoadWatch {
 
   // Call about once a second while the peer leads. True: PD should have a report of the region now.
   bool Inspect(const RegionViewPtr& view, env::Instant now, LoadSplitter& splitter);
+  // False: Inspect has nothing to do until there are requests.
+  bool is_watching() const { return hot_intervals_ > 0 || busy_intervals_ > 0; }
   // The peer does not lead.
   void Reset(PeerTraffic& traffic);
 

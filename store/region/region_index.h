@@ -48,6 +48,8 @@ struct PeerTraffic {
   LoadSamples samples;
   // The size of the removed part is unknown: the region must be measured.
   std::atomic<bool> range_deleted{false};
+  // False: the peer does not look at these figures until a request has it ticked.
+  std::atomic<bool> is_watched{true};
 
   uint64_t AllKeysRead() const { return keys_read.load() + keys_scanned.load(); }
   void CountWritten(uint64_t keys, uint64_t bytes) {

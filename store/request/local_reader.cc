@@ -95,6 +95,12 @@ absl::StatusOr<RegionViewPtr> LocalReader::Admit(const kvrpcpb::Context& context
   if (context.term() != 0 && view->peer->term.load() > context.term() + 1) [[unlikely]] {
     return errors::StaleCommand();
   }
+  // A write reaches the raft worker anyway, but a read under the lease does not.
+  std::atomic<bool>& is_watched = view->peer->traffic.is_watched;
+  if (access != Access::kWrite && !is_watched.load(std::memory_order_relaxed) &&
+      !is_watched.exchange(true)) [[unlikely]] {
+    replicator_->NoteUse(region_id);
+  }
   const uint64_t version = context.region_epoch().version();
   if (version == view->region.version()) [[likely]] {
     if (view->region.has_quarantined()) [[unlikely]]

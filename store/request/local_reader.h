@@ -80,9 +80,7 @@ class LocalReader {
   // The view is of the version that the engine holds.
   static bool IsSettled(const RegionView& view);
   bool UseLease(const RegionView& view) const {
-    if (!view.peer->lease.ValidAt(clock_->Now()) || !IsSettled(view)) return false;
-    view.peer->lease.NoteUse();
-    return true;
+    return view.peer->lease.ValidAt(clock_->Now()) && IsSettled(view);
   }
   void AskGroup(const kvrpcpb::Context& context, RegionViewPtr view, Ticket* ticket,
                 ServeLater serve);

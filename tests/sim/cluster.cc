@@ -36,7 +36,7 @@ Cluster::Cluster(const Plan& plan, const TraceFilter& trace)
       fabric_(&network_process_, env::Random(plan.seed).Fork("fabric")),
       trace_(trace, [this](std::string line) { Note(std::move(line)); }),
       atlas_(plan.pd.replica.schedule.replica.max_replicas) {
-  SetTaps();
+  if (!plan_.store.is_measured) SetTaps();
   network_.SetWaker(network_process_.Add(&network_));
   fabric_.SetWaker(network_process_.Add(&fabric_));
   network_process_.Start();
@@ -259,8 +259,8 @@ void Cluster::Heal(const std::string& from, const std::string& to) {
   if (a != StoreId() && b != StoreId()) network_.Heal(a, b);
 }
 
-void Cluster::LosePulses() {
-  network_.SetFilter([](const net::Envelope& envelope) { return !net::IsPulse(envelope); });
+void Cluster::LoseProbes() {
+  network_.SetFilter([](const net::Envelope& envelope) { return !net::IsProbe(envelope); });
 }
 
 void Cluster::HealLinks() {

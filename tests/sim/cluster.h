@@ -69,9 +69,9 @@ class Cluster {
   void Cut(const std::string& from, const std::string& to);
   void Isolate(const std::string& host);
   void HealLinks();
-  // What stores say for their regions at rest (common/multiraft/hibernation_keeper.h), until links
-  // heal.
-  void LosePulses();
+  // Until links heal. Probes keep the sessions of hibernated regions
+  // (common/multiraft/hibernation.h).
+  void LoseProbes();
   // The one hears the other again.
   void Heal(const std::string& from, const std::string& to);
   FaultAtlas& atlas() { return atlas_; }

@@ -25,6 +25,7 @@ using std::chrono::minutes;
 using std::chrono::seconds;
 using testing::CrashMoment;
 using ::testing::HasSubstr;
+using ::testing::Not;
 
 class MixedReleasesTest : public ::testing::Test {
  protected:
@@ -32,9 +33,10 @@ class MixedReleasesTest : public ::testing::Test {
   void TearDown() override { EXPECT_EQ(cluster_->violations().all(), std::vector<std::string>()); }
 
   // A cluster of the previous release whose members of PD were upgraded. Its version is held.
-  void Begin(uint64_t seed) {
+  void Begin(uint64_t seed, uint32_t hibernate_after_ticks = 0) {
     Plan plan = Plan::ForScenario(/*pd_members=*/3, /*stores=*/3);
     plan.seed = seed;
+    plan.store.core.host.hibernate_after_ticks = hibernate_after_ticks;
     // Within the limits of options, which SetOptions checks.
     plan.pd.replica.schedule = {};
     plan.pd.replica.schedule.raise_cluster_version = false;
@@ -122,6 +124,24 @@ TEST_F(MixedReleasesTest, TheVersionRisesOnceTheLastStoreIsUpgraded) {
                         new_.ToString()));
   EXPECT_TRUE(Restart(*stores[0], new_).ok()) << "nothing is lost by the attempt";
   ExpectAPutAndACommit();
+}
+
+TEST_F(MixedReleasesTest, StoresRequestNoSupportUntilTheVersionRises) {
+  Begin(1, /*hibernate_after_ticks=*/3);
+  auto& stores = cluster_->stores();
+  const auto all_show = [&](const char* sample) {
+    return std::ranges::all_of(stores, [sample](const auto& store) {
+      return store->metrics().ToText().find(sample) != std::string::npos;
+    });
+  };
+  for (auto& store : stores) ASSERT_TRUE(Restart(*store, new_).ok());
+  cluster_->world().RunFor(seconds(30));
+  EXPECT_TRUE(all_show("flotilla_raft_pulses_sent_total 0\n"));
+  EXPECT_TRUE(all_show("flotilla_raft_groups_resting 0\n"));
+  LetItRise();
+  cluster_->world().RunFor(seconds(30));
+  for (auto& store : stores)
+    EXPECT_THAT(store->metrics().ToText(), Not(HasSubstr("flotilla_raft_groups_resting 0\n")));
 }
 
 TEST_F(MixedReleasesTest, AStoreThatIsDownAndNotUpgradedHoldsTheVersion) {

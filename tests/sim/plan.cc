@@ -220,8 +220,8 @@ void DrawHibernationMoments(Plan& plan) {
   plan.clients = 2;
   plan.max_client_pause = milliseconds(500);
   plan.store.core.host.hibernate_after_ticks = 1;
-  plan.store.core.host.max_hibernation_ticks = 200;
-  plan.faults = {{"lose-pulses-and-cut", 6}, {"move-leader", 1}};
+  plan.store.core.host.max_hibernation_ticks = 20;
+  plan.faults = {{"lose-probes-and-cut", 4}, {"lose-all-but-probes", 3}, {"move-leader", 1}};
 }
 
 void DrawMoments(env::Random random, Plan& plan) {

@@ -185,7 +185,7 @@ def start_clients(site: Site, row: Row) -> dict[str, pathlib.Path]:
     for name, target in targets.items():
         with files[name].open("w") as file:
             site.spawn(name, *site.on("client", site.tools / "rig", name, target, row.value_bytes, row.kinds), stdout=file)
-    # Idle regions hibernate after 10 s.
+    # New regions take a while to settle.
     time.sleep(15 if row.is_large else 6)
     await_that("all clients work",
                lambda: all(figures_in(file, time.time() - 4, time.time() - 1)[1] < 1 for file in files.values()))

@@ -14,7 +14,10 @@ class HealthMonitorTest : public ::testing::Test {
   struct Side {
     explicit Side(uint64_t id) { config.store_id = StoreId(id); }
     HostConfig config;
-    HealthMonitor monitor{&config};
+    metrics::Registry registry;
+    HostMetrics metrics{registry};
+    StoreLiveness liveness{&config, &metrics, env::Random(1)};
+    HealthMonitor monitor{&config, &liveness};
     HealthMonitor::Readings readings;
     Contacts contacts;
     bool disk_works = true;
@@ -200,7 +203,7 @@ TEST_F(HealthMonitorTest, TheDelayOfALinkEndsWhenThePartnerRestarts) {
   delay_ -= std::chrono::milliseconds(200);
   on_the_way_.clear();
   std::destroy_at(&two_.monitor);
-  std::construct_at(&two_.monitor, &two_.config);
+  std::construct_at(&two_.monitor, &two_.config, &two_.liveness);
   // The new process speaks only after it has heard a probe, so even its first one has an echo.
   Ticks(20);
   EXPECT_EQ(one_.monitor.Report().symptoms().delay_ms(), 0u);

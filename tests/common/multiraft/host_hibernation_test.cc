@@ -1,12 +1,14 @@
-// Clusters of hosts in the simulator: groups that nobody uses rest, and wake in time.
+// Clusters of hosts in the simulator: steady groups hibernate, and wake in time.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
 #include <utility>
 #include <variant>
+#include <vector>
 
 #include "common/multiraft/host.h"
 #include "tests/support/sim_cluster.h"
@@ -75,27 +77,45 @@ class HostHibernationTest : public ::testing::Test {
     return cluster_->store(store).Lease(RegionId(region))->ValidAt(cluster_->process(store).Now());
   }
 
+  bool AreAllHibernated() { return IsHibernated(1) && IsHibernated(2) && IsHibernated(3); }
+  void Lose(const std::function<bool(const net::Envelope&)>& is_lost) {
+    cluster_->network().SetFilter([is_lost](const net::Envelope& one) { return !is_lost(one); });
+  }
+  // A follower that gets a proposal wakes.
+  void WakeFollower(int store) {
+    multiraft::Proposal proposal;
+    cluster_->store(store).host().Propose(RegionId(1), std::move(proposal));
+  }
+  // Runs until another store leads the first region. Returns whether the old leader has a lease
+  // then.
+  bool HasLeaseBesideSuccessor(int leader) {
+    const auto has_successor = [&] {
+      return cluster_->store(leader % 3 + 1).IsReadyLeader(RegionId(1)) ||
+             cluster_->store((leader + 1) % 3 + 1).IsReadyLeader(RegionId(1));
+    };
+    EXPECT_TRUE(cluster_->world().RunUntil(has_successor, kLongestElection));
+    return HasLease(leader, 1);
+  }
+
   int max_workers_ = 0;
   const int regions_;
   std::unique_ptr<SimCluster> cluster_;
 };
 
-TEST_F(HostHibernationTest, HibernatedGroupsExchangeNothingAndStoresOnePulseAnInterval) {
+TEST_F(HostHibernationTest, HibernatedGroupsExchangeNothingAndStoresAFewProbes) {
   Start(1);
+  cluster_->world().RunFor(seconds(1));
   int messages = 0;
-  int pulses = 0;
   int probes = 0;
   cluster_->network().SetFilter([&](const net::Envelope& envelope) {
-    ++(net::IsProbe(envelope) ? probes : net::IsPulse(envelope) ? pulses : messages);
+    ++(net::IsProbe(envelope) ? probes : messages);
     return true;
   });
   cluster_->world().RunFor(seconds(30));
   EXPECT_EQ(messages, 0);
-  // 100 heartbeat intervals, three stores that tell two others at most; groups do not count.
-  EXPECT_GT(pulses, 300);
-  EXPECT_LE(pulses, 606);
-  // In every second interval, a probe also takes the connection of the entries.
-  EXPECT_LE(probes, 909);
+  // Each of three stores probes two others in each of 100 intervals, and gets a response. In every
+  // second interval, a probe also takes the connection of the entries.
+  EXPECT_NEAR(probes, 1500, 15);
   EXPECT_TRUE(IsHibernated(1) && IsHibernated(2) && IsHibernated(3));
   for (int region = 1; region <= regions_; ++region) EXPECT_NE(cluster_->LeaderOf(region), 0);
   cluster_->network().SetFilter(nullptr);
@@ -115,9 +135,11 @@ TEST_F(HostHibernationTest, TheFirstWriteAndTheFirstReadDoNotWait) {
 
 TEST_F(HostHibernationTest, RareWritesCostNoHeartbeatsAndReachAllMembers) {
   Start(10);
+  // The leader tells the commit index once, although its offer has carried it.
+  cluster_->world().RunFor(seconds(1));
   int messages = 0;
   cluster_->network().SetFilter([&](const net::Envelope& envelope) {
-    if (!net::IsPulse(envelope)) ++messages;
+    if (!net::IsProbe(envelope)) ++messages;
     return true;
   });
   for (int version = 2; version <= 21; ++version) {
@@ -132,23 +154,34 @@ TEST_F(HostHibernationTest, RareWritesCostNoHeartbeatsAndReachAllMembers) {
   EXPECT_EQ(messages, (20 + 1) * 4) << "two appends and two responses each, and for the commit";
 }
 
-TEST_F(HostHibernationTest, ManyWritesWakeAGroup) {
+TEST_F(HostHibernationTest, AGroupHibernatesInTheMidstOfManyWrites) {
   Start(11);
-  for (int version = 2; version <= 50; ++version) {
+  WakeFollower(cluster_->LeaderOf(1) % 3 + 1);
+  int heartbeats = 0;
+  for (int version = 2; version <= 1000; ++version) {
     ASSERT_TRUE(cluster_->Put(1, KeyOf(1), ValueOf(1, version)));
-    if (version % 10 == 0) cluster_->world().RunFor(milliseconds(100));
+    cluster_->world().RunFor(milliseconds(5));
+    if (version != 500) continue;
+    Lose([&](const net::Envelope& envelope) {
+      heartbeats += std::holds_alternative<raft::Heartbeat>(envelope.message.body);
+      return false;
+    });
   }
-  EXPECT_FALSE(IsHibernated(1) || IsHibernated(2) || IsHibernated(3));
+  EXPECT_EQ(heartbeats, 0);
+  cluster_->network().SetFilter(nullptr);
+  cluster_->world().RunFor(milliseconds(1500));
+  for (int store = 1; store <= 3; ++store) EXPECT_EQ(ValueOn(store), ValueOf(1, 1000));
 }
 
 // The messages to a follower are the entry and, later, the commit index.
 TEST_F(HostHibernationTest, LostMessagesOfAHibernatedWriteAreMadeUpFor) {
   for (const int lost : {1, 2}) {
     Start(12);
+    cluster_->world().RunFor(seconds(1));
     const int follower = cluster_->LeaderOf(1) % 3 + 1;
     int sent = 0;
     cluster_->network().SetFilter([&](const net::Envelope& envelope) {
-      return net::IsPulse(envelope) || envelope.to_store != StoreId(follower) || ++sent != lost;
+      return net::IsProbe(envelope) || envelope.to_store != StoreId(follower) || ++sent != lost;
     });
     ASSERT_TRUE(cluster_->Put(1, KeyOf(1), ValueOf(1, 2)));
     cluster_->world().RunFor(seconds(lost == 1 ? 1 : 3));
@@ -158,52 +191,105 @@ TEST_F(HostHibernationTest, LostMessagesOfAHibernatedWriteAreMadeUpFor) {
   }
 }
 
-// Without heartbeats, that follower would start an election.
-TEST_F(HostHibernationTest, AFollowerThatWakesForAWriteWakesItsLeader) {
-  Start(13);
-  cluster_->world().RunFor(seconds(2));
-  const int leader = cluster_->LeaderOf(1);
-  const StoreId follower(leader % 3 + 1);
-  std::optional<net::Envelope> append;
-  cluster_->network().SetFilter([&](const net::Envelope& envelope) {
-    if (!envelope.stays_hibernated || envelope.to_store != follower) return true;
-    append = envelope;
-    return false;
-  });
-  ASSERT_TRUE(cluster_->Put(1, KeyOf(1), ValueOf(1, 2)));
-  // The follower's own notice is lost, so its response has to wake the leader.
-  cluster_->network().SetFilter([&](const net::Envelope& envelope) {
-    return envelope.from_store != follower ||
-           std::holds_alternative<raft::AppendResponse>(envelope.message.body);
-  });
-  ASSERT_TRUE(append.has_value() && IsHibernated(leader));
-  ASSERT_FALSE(HasLease(leader, 1));
-  append->stays_hibernated = false;
-  cluster_->store(static_cast<int>(follower.value())).host().Step(*std::move(append));
-  cluster_->world().RunFor(milliseconds(50));
-  cluster_->network().SetFilter(nullptr);
-  EXPECT_TRUE(HasLease(leader, 1));
-}
-
-TEST_F(HostHibernationTest, PulsesRenewNoLease) {
-  Start(3);
-  cluster_->world().RunFor(seconds(2));
-  const int leader = cluster_->LeaderOf(1);
-  EXPECT_FALSE(HasLease(leader, 1));
-  EXPECT_TRUE(cluster_->Read(leader, 1).ok());
-  cluster_->world().RunFor(milliseconds(100));
-  EXPECT_TRUE(HasLease(leader, 1)) << "it is awake";
-}
-
-TEST_F(HostHibernationTest, AGroupThatIsReadUnderTheLeaseStaysAwake) {
+TEST_F(HostHibernationTest, TheLeaseLastsWithoutHeartbeatsAndReadsWakeNoMember) {
   Start(4);
   const int leader = cluster_->LeaderOf(1);
-  ASSERT_TRUE(cluster_->Read(leader, 1).ok());
-  for (int i = 0; i < 50; ++i) {
-    cluster_->world().RunFor(milliseconds(200));
+  for (int i = 0; i < 200; ++i) {
+    cluster_->world().RunFor(milliseconds(70));
     ASSERT_TRUE(HasLease(leader, 1)) << i;
-    cluster_->store(leader).Lease(RegionId(1))->NoteUse();
+    ASSERT_TRUE(cluster_->Read(i % 3 + 1, 1).ok());
+    ASSERT_TRUE(AreAllHibernated()) << i;
   }
+}
+
+TEST_F(HostHibernationTest, AFollowerThatWakesIsNotLeftToStartAnElection) {
+  Start(13);
+  const int leader = cluster_->LeaderOf(1);
+  bool has_campaigned = false;
+  Lose([&](const net::Envelope& envelope) {
+    has_campaigned |= std::holds_alternative<raft::VoteRequest>(envelope.message.body);
+    return false;
+  });
+  WakeFollower(leader % 3 + 1);
+  cluster_->world().RunFor(seconds(5));
+  cluster_->network().SetFilter(nullptr);
+  EXPECT_FALSE(has_campaigned);
+  EXPECT_TRUE(AreAllHibernated());
+}
+
+TEST_F(HostHibernationTest, TheLeaseEndsBeforeTheOthersElectALeader) {
+  for (uint64_t seed = 1; seed <= 20; ++seed) {
+    Start(seed);
+    cluster_->world().RunFor(milliseconds(1000 + 37 * seed));
+    const int leader = cluster_->LeaderOf(1);
+    cluster_->network().Isolate(StoreId(leader));
+    EXPECT_FALSE(HasLeaseBesideSuccessor(leader)) << seed;
+  }
+}
+
+// The sessions last all the while.
+TEST_F(HostHibernationTest, FollowersThatHaveWokenSupportNoLeaseAndKeepTheirLastPromise) {
+  for (uint64_t seed = 1; seed <= 20; ++seed) {
+    Start(seed);
+    cluster_->world().RunFor(milliseconds(2000 + 37 * seed));
+    const int leader = cluster_->LeaderOf(1);
+    Lose([store = StoreId(leader)](const net::Envelope& envelope) {
+      return !net::IsProbe(envelope) &&
+             (envelope.from_store == store || envelope.to_store == store);
+    });
+    for (const int follower : {leader % 3 + 1, (leader + 1) % 3 + 1}) WakeFollower(follower);
+    EXPECT_FALSE(HasLeaseBesideSuccessor(leader)) << seed;
+  }
+}
+
+TEST_F(HostHibernationTest, AnAgreementThatItsDepartureHasOvertakenDoesNotCount) {
+  Start(14);
+  const int leader = cluster_->LeaderOf(1);
+  std::vector<net::Envelope> agreements;
+  Lose([&](const net::Envelope& envelope) {
+    if (envelope.to_store != StoreId(leader) || envelope.session_epoch == 0) return false;
+    agreements.push_back(envelope);
+    return true;
+  });
+  WakeFollower(leader % 3 + 1);
+  ASSERT_TRUE(cluster_->world().RunUntil([&] { return agreements.size() == 2; }, seconds(5)));
+  Lose([store = StoreId(leader)](const net::Envelope& envelope) {
+    return !net::IsProbe(envelope) && (envelope.from_store == store || envelope.to_store == store);
+  });
+  for (const int follower : {leader % 3 + 1, (leader + 1) % 3 + 1}) WakeFollower(follower);
+  // By then the leader has seen the departures, and offers again.
+  cluster_->world().RunFor(milliseconds(1000));
+  for (const net::Envelope& agreement : agreements) cluster_->store(leader).host().Step(agreement);
+  EXPECT_FALSE(HasLeaseBesideSuccessor(leader));
+}
+
+// Its TimeoutNow may still arrive.
+TEST_F(HostHibernationTest, AfterAFailedTransferTheSessionsGiveNoLease) {
+  Start(15);
+  const int leader = cluster_->LeaderOf(1);
+  Lose([](const net::Envelope& envelope) {
+    return std::holds_alternative<raft::TimeoutNow>(envelope.message.body);
+  });
+  cluster_->store(leader).host().TransferLeadership(
+      RegionId(1), PeerOf(RegionId(1), StoreId(leader % 3 + 1)), [](absl::Status) {});
+  cluster_->world().RunFor(seconds(5));
+  ASSERT_TRUE(AreAllHibernated());
+  EXPECT_FALSE(HasLease(leader, 1));
+}
+
+TEST_F(HostHibernationTest, ARemovedVoterSupportsNoLease) {
+  Start(16);
+  const int leader = cluster_->LeaderOf(1);
+  const StoreId removed(leader % 3 + 1);
+  Lose([removed](const net::Envelope& envelope) {
+    return envelope.to_store == removed && envelope.region_id == RegionId(1);
+  });
+  raft::ConfChange removal;
+  removal.steps = {{raft::ConfChangeStep::Type::kRemove, PeerOf(RegionId(1), removed)}};
+  ASSERT_TRUE(cluster_->ProposeConfChange(leader, 1, removal).ok());
+  cluster_->network().Isolate(StoreId((leader + 1) % 3 + 1));
+  cluster_->world().RunFor(milliseconds(850));
+  EXPECT_FALSE(HasLease(leader, 1));
 }
 
 TEST_F(HostHibernationTest, AnotherLeaderComesAsSoonAsWithoutHibernation) {
@@ -236,7 +322,7 @@ TEST_F(HostHibernationTest, AWorkerThatStandsStillLosesItsRegions) {
   EXPECT_TRUE(AwaitHibernation());
 }
 
-// The store pulses again at once, for other groups, and leads this one no more.
+// The store probes again at once, and leads this one no more.
 TEST_F(HostHibernationTest, ARestartedLeaderIsNotTakenForTheOneBefore) {
   for (uint64_t seed = 1; seed <= 20; ++seed) {
     SCOPED_TRACE(seed);
@@ -270,10 +356,10 @@ TEST_F(HostHibernationTest, AHibernatedMemberThatWasForgottenWakesByItself) {
   const int leader = cluster_->LeaderOf(1);
   const StoreId deaf(leader % 3 + 1);
   const PeerId peer = PeerOf(RegionId(1), deaf);
-  // Its leader's store goes on to pulse.
+  // The session with its leader's store lasts.
   TransferTo(leader, 2);
   ASSERT_TRUE(AwaitHibernation());
-  // It hears pulses and not a word for its peer.
+  // It gets probes, and no message for its peer.
   cluster_->network().SetFilter([&](const net::Envelope& envelope) {
     return envelope.to_store != deaf || envelope.region_id != RegionId(1);
   });
@@ -295,9 +381,10 @@ TEST_F(HostHibernationTest, AHibernatedMemberThatWasForgottenWakesByItself) {
 // In one round of heartbeats, after which all go on resting.
 TEST_F(HostHibernationTest, NowAndThenALeaderLooksAfterTheOthers) {
   Start(9, /*max_hibernation_ticks=*/400);
+  cluster_->world().RunFor(seconds(1));
   int messages = 0;
   cluster_->network().SetFilter([&](const net::Envelope& envelope) {
-    if (!net::IsPulse(envelope)) ++messages;
+    if (!net::IsProbe(envelope)) ++messages;
     return true;
   });
   cluster_->world().RunFor(seconds(60));
@@ -307,30 +394,20 @@ TEST_F(HostHibernationTest, NowAndThenALeaderLooksAfterTheOthers) {
   EXPECT_LE(messages, regions_ * 6 * 4);
 }
 
-TEST_F(HostHibernationTest, AMemberThatLacksEntriesIgnoresAnOldOffer) {
+TEST_F(HostHibernationTest, AGroupStaysAwakeWhileAMemberLacksEntries) {
   Start(8);
   const int leader = cluster_->LeaderOf(1);
-  const StoreId behind(leader % 3 + 1);
-  net::Envelope offer;
-  bool deaf = false;
-  cluster_->network().SetFilter([&](const net::Envelope& envelope) {
-    const bool is_heartbeat = std::holds_alternative<raft::Heartbeat>(envelope.message.body);
-    if (envelope.to_store != behind || envelope.region_id != RegionId(1)) return true;
-    if (is_heartbeat && envelope.hibernation.at != Index()) offer = envelope;
-    return !deaf || is_heartbeat;
+  const int behind = leader % 3 + 1;
+  Lose([behind](const net::Envelope& envelope) {
+    return envelope.to_store == StoreId(behind) &&
+           std::holds_alternative<raft::AppendRequest>(envelope.message.body);
   });
-  deaf = true;
-  // Heartbeats get through, entries do not: the leader must go on until they are there.
   ASSERT_TRUE(cluster_->Put(1, KeyOf(1), ValueOf(1, 2)));
-  cluster_->world().RunFor(seconds(10));
-  EXPECT_EQ(offer.hibernation.at, Index()) << "nothing is offered while a member lacks something";
-  EXPECT_TRUE(HasLease(leader, 1));
-  deaf = false;
-  EXPECT_TRUE(AwaitHibernation());
-  EXPECT_NE(offer.hibernation.at, Index());
-  EXPECT_EQ(cluster_->store(static_cast<int>(behind.value())).Storage(RegionId(1)).Get(KeyOf(1)),
-            ValueOf(1, 2));
+  cluster_->world().RunFor(seconds(1));
+  EXPECT_FALSE(cluster_->world().RunUntil([&] { return IsHibernated(leader); }, seconds(10)));
   cluster_->network().SetFilter(nullptr);
+  EXPECT_TRUE(AwaitHibernation());
+  EXPECT_EQ(ValueOn(behind), ValueOf(1, 2));
 }
 
 class MixedWorkersTest : public HostHibernationTest {
@@ -341,6 +418,7 @@ class MixedWorkersTest : public HostHibernationTest {
 TEST_F(MixedWorkersTest, StoresWithDifferentNumbersOfWorkersHibernateAndRestart) {
   Start(7);
   for (int round = 0; round < 6; ++round) {
+    cluster_->world().RunFor(seconds(1));
     const auto sent = [&] { return cluster_->Inspect(1, 1 + round)->messages_sent; };
     const multiraft::MessageCounts before = sent();
     cluster_->world().RunFor(seconds(5));

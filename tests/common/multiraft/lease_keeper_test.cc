@@ -29,6 +29,30 @@ TEST_F(LeaseKeeperTest, CountsFromTheBeginningOfTheAnsweredRound) {
   EXPECT_FALSE(lease_->ValidAt(At(1300)));
 }
 
+TEST_F(LeaseKeeperTest, FollowsTheSupportOfAMajorityUntilTheGroupWakes) {
+  LeaderLease::Supports voters;
+  const auto third = std::make_shared<Support>(At(300));
+  for (const int until : {100, 200, 700}) voters.push_back(std::make_shared<Support>(At(until)));
+  voters.push_back(third);
+  keeper_.OnLeader(Term(3));
+  keeper_.RelyOn(voters);
+  EXPECT_TRUE(lease_->ValidAt(At(299)));
+  EXPECT_FALSE(lease_->ValidAt(At(300)));
+  *third = At(600);
+  keeper_.StopRelying(At(400));
+  *third = At(900);
+  EXPECT_TRUE(lease_->ValidAt(At(599)));
+  EXPECT_FALSE(lease_->ValidAt(At(600)));
+}
+
+TEST_F(LeaseKeeperTest, TheOnlyVoterNeedsNoSupportButKeepsNoLongerALeaseThanOthers) {
+  keeper_.OnLeader(Term(3));
+  keeper_.RelyOn({});
+  EXPECT_TRUE(lease_->ValidAt(At(5000)));
+  keeper_.StopRelying(At(5100));
+  EXPECT_FALSE(lease_->ValidAt(At(5100) + kLength));
+}
+
 TEST_F(LeaseKeeperTest, ARoundThatWasNotNotedCountsAsTheOneBeforeIt) {
   keeper_.OnLeader(Term(3));
   keeper_.OnRoundBegun(1, At(100));

@@ -245,6 +245,15 @@ TEST(AppliedHistoryTest, TellsWhatWasAppliedSomeTimeAgo) {
   EXPECT_EQ(history.Old(), Index(199 - AppliedHistory::kOld));
 }
 
+TEST(AppliedHistoryTest, APauseCountsAsTheIntervalsThatItLasted) {
+  AppliedHistory history(Index(7));
+  history.MaybeSample(Index(9), env::Instant{});
+  history.MaybeSample(Index(12),
+                      env::Instant{} + AppliedHistory::kRecent * AppliedHistory::kInterval);
+  EXPECT_EQ(history.Recent(), Index(9));
+  EXPECT_EQ(history.Old(), Index(7));
+}
+
 TEST(AppliedHistoryTest, BeginsWithWhatIsAppliedAtTheStart) {
   AppliedHistory history(Index(7));
   history.MaybeSample(Index(9), env::Instant{});

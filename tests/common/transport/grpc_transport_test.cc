@@ -134,15 +134,15 @@ TEST_F(GrpcTransportTest, DeliversInOrderAndInBatches) {
   EXPECT_TRUE(unreachable_.Get().empty());
 }
 
-TEST_F(GrpcTransportTest, APulseArrivesAsOne) {
+TEST_F(GrpcTransportTest, AProbeArrivesAsOne) {
   StartReceiver(2);
   StartTransport();
-  transport_->Send(net::MakePulse(StoreId(1), StoreId(2), 77));
+  transport_->Send(net::MakeProbe(StoreId(1), StoreId(2), Bytes("figures")));
   ASSERT_TRUE(WaitForReceived(1));
-  const net::Envelope pulse = received_.Get().front();
-  EXPECT_TRUE(net::IsPulse(pulse));
-  EXPECT_EQ(pulse.from_store, StoreId(1));
-  EXPECT_EQ(pulse.hibernation.worker, 77u);
+  const net::Envelope probe = received_.Get().front();
+  EXPECT_TRUE(net::IsProbe(probe));
+  EXPECT_EQ(probe.from_store, StoreId(1));
+  EXPECT_EQ(probe.context.view(), "figures");
 }
 
 // The receiver reads nothing more of the stream on which appends came, as on a link that they fill.

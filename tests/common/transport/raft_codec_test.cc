@@ -26,8 +26,7 @@ net::Envelope Wrap(raft::MessageBody body) {
   envelope.context = Bytes("hint");
   envelope.lease_ms = 810;
   envelope.log_needed_from = Index(17);
-  envelope.stays_hibernated = true;
-  envelope.hibernation = {0xfedcba9876543210, Index(42)};
+  envelope.session_epoch = 0xfedcba9876543210;
   envelope.message = {PeerId(11), PeerId(12), Term(7), std::move(body)};
   return envelope;
 }
@@ -82,10 +81,9 @@ TEST(RaftCodecTest, EveryKindSurvives) {
     ASSERT_TRUE(got.ok()) << got.status();
     EXPECT_TRUE(got->message == sent.message);
     EXPECT_EQ(got->region_id, sent.region_id);
-    EXPECT_EQ(got->hibernation, sent.hibernation);
+    EXPECT_EQ(got->session_epoch, sent.session_epoch);
     EXPECT_EQ(got->lease_ms, sent.lease_ms);
     EXPECT_EQ(got->log_needed_from, sent.log_needed_from);
-    EXPECT_EQ(got->stays_hibernated, sent.stays_hibernated);
     EXPECT_EQ(got->from_store, sent.from_store);
     EXPECT_EQ(got->to_store, sent.to_store);
     EXPECT_EQ(got->epoch, sent.epoch);

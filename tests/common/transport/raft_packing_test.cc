@@ -19,7 +19,6 @@ net::Envelope Plain(raft::MessageBody body) {
   envelope.region_id = RegionId(5);
   envelope.epoch = {3, 4};
   envelope.lease_ms = 810;
-  envelope.stays_hibernated = true;
   envelope.message = {PeerId(11), PeerId(12), Term(7), std::move(body)};
   return envelope;
 }
@@ -67,11 +66,11 @@ TEST(RaftPackingTest, WhatWouldBeLostIsNotPacked) {
   std::vector<net::Envelope> envelopes(4, Plain(raft::Heartbeat{}));
   envelopes[0].context = Bytes("hint");
   envelopes[1].disk_full = true;
-  envelopes[2].hibernation = {9, Index(42)};
+  envelopes[2].session_epoch = 9;
   envelopes[3].log_needed_from = Index(17);
   envelopes.push_back(Plain(TwoEntries(raft::EntryType::kConfChange)));
   envelopes.push_back(Plain(raft::VoteRequest{}));
-  envelopes.push_back(net::MakePulse(StoreId(1), StoreId(2), 9));
+  envelopes.push_back(net::MakeProbe(StoreId(1), StoreId(2), Bytes("figures")));
   for (const net::Envelope& envelope : envelopes) {
     PackedMessages packed;
     EXPECT_FALSE(TryPack(envelope, &packed)) << AsText(envelope);

@@ -112,14 +112,26 @@ bool Swizzle(Cluster& cluster, env::Random& random) {
   return true;
 }
 
-// Who rests hears nothing for a while, and then, while some regions have just come to rest anew, a
-// store is cut off from the others.
-bool LosePulsesAndCut(Cluster& cluster, env::Random& random) {
-  cluster.Note("lose pulses");
-  cluster.LosePulses();
+// Sessions run out or come close to it, and then a store is cut off from the others.
+bool LoseProbesAndCut(Cluster& cluster, env::Random& random) {
+  cluster.Note("lose probes");
+  cluster.LoseProbes();
   cluster.RunFor(std::chrono::milliseconds(random.Between(300, 1000)));
   CutFromOtherStores(cluster, AnyOf(cluster.stores(), random).host());
   cluster.RunFor(std::chrono::milliseconds(random.Between(500, 1500)));
+  cluster.Note("heal all links");
+  cluster.HealLinks();
+  return true;
+}
+
+// The store's sessions last, while the followers of its regions wake and elect other leaders.
+bool LoseAllButProbes(Cluster& cluster, env::Random& random) {
+  const StoreId store = AnyOf(cluster.stores(), random).id();
+  cluster.Note(fmt::format("store {} exchanges only probes with the others", store));
+  cluster.network().SetFilter([store](const net::Envelope& envelope) {
+    return net::IsProbe(envelope) || (envelope.from_store != store && envelope.to_store != store);
+  });
+  cluster.RunFor(std::chrono::milliseconds(random.Between(1000, 6000)));
   cluster.Note("heal all links");
   cluster.HealLinks();
   return true;
@@ -151,7 +163,8 @@ void AddNetworkFaults(Faults& faults) {
   faults.push_back(std::make_unique<SimpleFault>("bridge", Bridge));
   faults.push_back(std::make_unique<SimpleFault>("halves", Halves));
   faults.push_back(std::make_unique<SimpleFault>("swizzle", Swizzle));
-  faults.push_back(std::make_unique<SimpleFault>("lose-pulses-and-cut", LosePulsesAndCut));
+  faults.push_back(std::make_unique<SimpleFault>("lose-probes-and-cut", LoseProbesAndCut));
+  faults.push_back(std::make_unique<SimpleFault>("lose-all-but-probes", LoseAllButProbes));
   faults.push_back(std::make_unique<SimpleFault>("reset", Reset));
 }
 

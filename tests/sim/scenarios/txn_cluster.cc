@@ -17,7 +17,7 @@ Plan TxnClusterTest::MakePlan() {
   plan.stores = 3;
   plan.clients = 1;
   plan.store.core.snapshot.registry.root = "snapshot";
-  plan.store.core.host.hibernate_after_ticks = 100;
+  plan.store.core.host.hibernate_after_ticks = 3;
   pd::ScheduleConfig& schedule = plan.pd.replica.schedule;
   schedule.balance_leaders = false;
   schedule.balance_regions = false;

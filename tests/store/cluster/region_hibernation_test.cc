@@ -91,15 +91,14 @@ TEST_F(RegionHibernationTest, HibernatedRegionsMerge) {
   EXPECT_EQ(cluster_.Get("m"), "2");
 }
 
-TEST_F(RegionHibernationTest, ARegionThatIsOnlyReadDoesNotHibernate) {
+TEST_F(RegionHibernationTest, ARegionStaysHibernatedWhileItIsRead) {
   ASSERT_TRUE(cluster_.Put(kKey, "v"));
-  const int leader = Leader();
+  ASSERT_TRUE(cluster_.RunUntil([this] { return AllHibernated(); }));
   for (int i = 0; i < 50; ++i) {
     ASSERT_EQ(cluster_.Get(kKey), "v");
     cluster_.world().RunFor(milliseconds(200));
-    ASSERT_FALSE(IsHibernated(leader)) << i;
+    ASSERT_TRUE(AllHibernated()) << i;
   }
-  EXPECT_TRUE(cluster_.RunUntil([this] { return AllHibernated(); }));
 }
 
 }  // namespace

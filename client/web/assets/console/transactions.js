@@ -127,7 +127,7 @@ export function transactionsView() {
   const keyspaceField = field("Keyspace", keyspace);
   let linked = "";
   let isPlain = false;
-  // Reading locks wakes hibernated regions, so the page does not poll them.
+  // Reading locks takes a request to every region, so the page does not poll them.
   const loadLocks = () => {
     const query = linked ? `?${new URLSearchParams({ keyspace: linked })}` : "";
     locks.load(isPlain ? "api/plain-locks" : `api/locks${query}`);
