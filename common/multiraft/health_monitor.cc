@@ -277,7 +277,7 @@ std::optional<net::Envelope> HealthMonitor::OnProbe(const net::Envelope& envelop
   }
   Measure(from, probe, WholeMicros(now.time_since_epoch()));
   if (!probe.has_support_request()) return std::nullopt;
-  auto response = liveness_->OnRequest(from, probe.support_request());
+  auto response = liveness_->OnRequest(from, probe.support_request(), now);
   if (!response.has_value()) return std::nullopt;
   probe.Clear();
   *probe.mutable_support_response() = *std::move(response);

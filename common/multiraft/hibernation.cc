@@ -155,32 +155,31 @@ bool Hibernation::HasLostSession() const {
   return std::ranges::any_of(bonds_, [](const Bond& bond) { return bond.session->is_over; });
 }
 
-std::optional<uint32_t> Hibernation::Wake() {
+std::optional<Hibernation::Awakening> Hibernation::Wake() {
   steady_ticks_ = 0;
   if (!hibernated_ && !offered_after_.has_value()) return std::nullopt;
-  const uint32_t silence = End();
+  const Awakening awakening = End();
   peer_.node->SendHeartbeats();
-  // It is as if the requests for support had been heartbeats.
-  for (uint32_t i = 0; i < silence; ++i) peer_.node->Tick();
-  return silence;
+  return awakening;
 }
 
 void Hibernation::Stop() { End(); }
 
-uint32_t Hibernation::End() {
-  uint64_t silence = 0;
+Hibernation::Awakening Hibernation::End() {
+  Awakening awakening;
   if (offered_after_.has_value()) {
     lease_->StopRelying(peer_.env->round.now);
   } else if (hibernated_) {
-    const Departure departure{peer_.region_id, accepted_round_};
-    // The last offer was a heartbeat, whose response has made a promise of its own.
-    silence = std::min<uint64_t>(peer_.env->sessions.Depart(*bonds_.front().session, departure),
-                                 now() - accepted_at_);
+    // The election timeout resumes as if the last request for support had been a heartbeat.
+    awakening.ticks = static_cast<uint32_t>(
+        std::min<uint64_t>(now() - accepted_at_, peer_.env->config->election_timeout_ticks - 1));
+    awakening.promised_until =
+        peer_.env->sessions.Depart(*bonds_.front().session, {peer_.region_id, accepted_round_});
   }
   if (std::exchange(hibernated_, false)) peer_.env->metrics->groups_resting.Decrement();
   offered_after_.reset();
   bonds_.clear();
-  return static_cast<uint32_t>(silence);
+  return awakening;
 }
 
 }  // namespace flotilla::multiraft

@@ -12,9 +12,11 @@
 // an offer, which wake the others.
 //
 // A lease is safe if the voters on which it rests do not vote before it ends:
-//  - A follower that wakes departs from the session first, and resumes its election timeout from
-//    its store's last promise. Each later promise names it, until the leader's store has taken
-//    note. There the leader wakes before the promise extends any lease (session_book.h).
+//  - A follower that wakes departs from the session first, and its node gets no tick until the
+//    store's last promise has run out by the clock. Ticks could not measure that, because promises
+//    do not pass through the worker's inbox. Each later promise names the follower, until the
+//    leader's store has taken note. There the leader wakes before the promise extends any lease
+//    (session_book.h).
 //  - An agreement may arrive after the departure that ended it. The departure has made the leader
 //    withdraw its offer, and agreements count only for the rounds of the present offer.
 //  - A session that has ended extends nothing. A restarted store has new epochs, and its peers do
@@ -56,6 +58,12 @@ class Hibernation {
     std::shared_ptr<const Session> session;
   };
 
+  // What a follower's node has missed. It is empty on a leader.
+  struct Awakening {
+    uint32_t ticks = 0;
+    env::Instant promised_until = env::Instant::min();
+  };
+
   // `lease` must outlive it.
   Hibernation(const PeerContext& peer, LeaseKeeper* lease) : peer_(peer), lease_(lease) {}
 
@@ -75,9 +83,9 @@ class Hibernation {
     return offered_after_.has_value() && departure.round > *offered_after_;
   }
   bool HasLostSession() const;
-  // Ends the hibernation or the offer. A leader's node has then queued heartbeats, and a follower's
-  // has counted the ticks that this returns. None: there was neither.
-  std::optional<uint32_t> Wake();
+  // Ends the hibernation or the offer. A leader's node has then queued heartbeats. None: there was
+  // neither.
+  std::optional<Awakening> Wake();
   // The group is being removed.
   void Stop();
 
@@ -101,8 +109,7 @@ class Hibernation {
   void MaybeBeginAsLeader();
   void Begin();
   void PlanNextOffer();
-  // Returns the ticks of a follower's election timeout that have passed.
-  uint32_t End();
+  Awakening End();
 
   const PeerContext peer_;
   LeaseKeeper* const lease_;

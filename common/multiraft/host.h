@@ -103,10 +103,10 @@ struct HostConfig {
   // the queues of a store that returns, which drop them.
   uint64_t max_catch_up_bytes = 16 << 20;
 
-  // See LeaseKeeper. A tenth is left for clocks that run at different speeds.
-  env::Duration LeaseLength() const {
-    return tick_interval * (election_timeout_ticks - 1) * 9 / 10;
-  }
+  // A follower that has answered its leader does not vote for at least so long (LeaseKeeper).
+  env::Duration PromiseLength() const { return tick_interval * (election_timeout_ticks - 1); }
+  // A tenth is left for clocks that run at different speeds.
+  env::Duration LeaseLength() const { return PromiseLength() * 9 / 10; }
 };
 
 // What the tenant is asked about groups that the host does not have. Called on raft workers.

@@ -256,7 +256,7 @@ void Peer::Step(net::Envelope envelope, bool overloaded) {
   }
   if (envelope.lease_ms > 0) lease_.OnFollowerLimit(std::chrono::milliseconds(envelope.lease_ms));
   if (!node_->Step(std::move(message)).ok()) env_->metrics->messages_dropped.Increment();
-  if (from_leader) ticks_.since_leader = 0;
+  if (from_leader) ticks_.since_leader = ticks_.withheld = 0;
   if (wants_transfer && node_->lead_transferee() != PeerId()) lease_.OnTransferBegun();
   if (notice.has_value()) {
     from_leader ? hibernation_->OnOffer(*notice) : hibernation_->OnAgreement(*notice);

@@ -115,6 +115,8 @@ class Peer final : public PeerHandle {
   void TickBy(uint64_t tick);
   void TickAwake();
   void TickHibernated();
+  // Gives the node so many ticks, together with those that were withheld.
+  void TickNode(uint32_t count);
   bool IsSteady() const;
   bool MayHibernate() const;
   void TellCommitWithoutHeartbeats();
@@ -187,6 +189,9 @@ class Peer final : public PeerHandle {
     uint64_t committed_bytes = 0;  // Since the last periodic work.
     // Since a leader's last message; a peer that may have just answered one must not campaign.
     uint32_t since_leader = 0;
+    // A follower's node gets these only when its store's promise has run out (hibernation.h).
+    uint32_t withheld = 0;
+    env::Instant promised_until = env::Instant::min();
   } ticks_;
   // The last time that this peer began to resign, and how often it has lately.
   struct {

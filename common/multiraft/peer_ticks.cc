@@ -29,16 +29,30 @@ void Peer::TickAwake() {
   if (node_->role() == raft::Role::kLeader) hibernation_->TickLeader(IsSteady());
   if (hibernated()) return;
   node_->SetReluctant(unfitness().has_value());
-  node_->Tick();
+  TickNode(1);
   // It has lost its quorum, and its offer must not outlive its leadership.
   if (node_->role() != raft::Role::kLeader) Wake();
-  ticks_.since_leader = std::min(ticks_.since_leader + 1, env_->config->election_timeout_ticks);
   reads_.Tick(env_->round.now);
   proposer_->Expire();
   DoDuties();
   // The only member of a group sends no heartbeats, but their rounds renew its lease.
   const bool new_round = node_->HeartbeatRound() != round_before;
   if (node_->HasReady() || reads_.WantsRound() || new_round) Touch();
+}
+
+void Peer::TickNode(uint32_t count) {
+  const uint32_t timeout = env_->config->election_timeout_ticks;
+  const uint32_t withheld = std::exchange(ticks_.withheld, 0);
+  // Only a transfer gives it another role meanwhile, and that has ended the lease.
+  if (node_->role() == raft::Role::kFollower) {
+    count = std::min(count + withheld, timeout);
+    if (env_->round.now < ticks_.promised_until) {
+      ticks_.withheld = std::min(count, timeout - 1);
+      return;
+    }
+  }
+  for (uint32_t i = 0; i < count; ++i) node_->Tick();
+  ticks_.since_leader = std::min(ticks_.since_leader + count, timeout);
 }
 
 bool Peer::IsSteady() const {
@@ -117,10 +131,10 @@ void Peer::OnSessionsEnded() {
 
 void Peer::Wake() {
   const bool was_hibernated = hibernated();
-  const std::optional<uint32_t> silent_ticks = hibernation_->Wake();
-  if (!silent_ticks.has_value()) return;
-  ticks_.since_leader =
-      std::min(ticks_.since_leader + *silent_ticks, env_->config->election_timeout_ticks);
+  const std::optional<Hibernation::Awakening> awakening = hibernation_->Wake();
+  if (!awakening.has_value()) return;
+  ticks_.promised_until = std::max(ticks_.promised_until, awakening->promised_until);
+  TickNode(awakening->ticks);
   ticks_.duties_at = 0;
   if (was_hibernated) delegate_->OnWake();
   TickBy(env_->schedule.now() + 1);

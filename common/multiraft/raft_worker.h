@@ -126,12 +126,11 @@ class Ticker final : public env::Stage {
 
   std::string_view name() const override { return "raft-ticker"; }
   bool RunOnce() override {
-    const env::Instant now = clock_->Now();
-    if (next_ && now >= *next_) {
+    if (next_ && clock_->Now() >= *next_) {
       tick_();
       next_.reset();
     }
-    if (!next_) next_ = now + interval_;
+    if (!next_) next_ = clock_->Now() + interval_;
     return false;
   }
   std::optional<env::Instant> next_deadline() const override { return next_; }

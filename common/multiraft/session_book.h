@@ -59,7 +59,7 @@ class SessionBook {
     return at == open_.end() ? nullptr : at->second;
   }
   // See StoreLiveness::Depart.
-  uint32_t Depart(const Session& session, const Departure& departure) {
+  env::Instant Depart(const Session& session, const Departure& departure) {
     return liveness_->Depart(*session.promise, departure);
   }
 

@@ -32,7 +32,7 @@ StoreLiveness::Link StoreLiveness::NewLink() {
   Link link;
   link.epoch = random_.Next() | 1;
   link.promise = std::make_shared<Promise>();
-  link.heard_at = link.promise->made_at = tick_;
+  link.heard_at = tick_;
   return link;
 }
 
@@ -63,8 +63,8 @@ std::optional<SupportRequest> StoreLiveness::Request(StoreId to, env::Instant no
   return request;
 }
 
-std::optional<SupportResponse> StoreLiveness::OnRequest(StoreId from,
-                                                        const SupportRequest& request) {
+std::optional<SupportResponse> StoreLiveness::OnRequest(StoreId from, const SupportRequest& request,
+                                                        env::Instant now) {
   MutexLock lock(mutex_);
   if (!takes_part_) return std::nullopt;
   metrics_->pulses_received.Increment();
@@ -77,7 +77,8 @@ std::optional<SupportResponse> StoreLiveness::OnRequest(StoreId from,
   if (!is_of_session || request.sent_ns() <= link.last_request_ns) return response;
   link.last_request_ns = request.sent_ns();
   Promise& promise = *link.promise;
-  link.heard_at = promise.made_at = tick_;
+  link.heard_at = tick_;
+  promise.until = std::max(promise.until, now + config_->PromiseLength());
   for (; promise.acknowledged < request.departures_received() && !promise.departed.empty();
        ++promise.acknowledged) {
     promise.departed.pop_front();
@@ -126,13 +127,10 @@ std::vector<SessionState> StoreLiveness::TakeSessions(int raft_worker) {
   return sessions;
 }
 
-uint32_t StoreLiveness::Depart(Promise& promise, const Departure& departure) {
+env::Instant StoreLiveness::Depart(Promise& promise, const Departure& departure) {
   MutexLock lock(mutex_);
   promise.departed.push_back(departure);
-  // The latest tick may still be on its way to the follower, which must not count it twice.
-  const uint64_t ticks =
-      std::clamp<uint64_t>(tick_ - promise.made_at, 1, config_->election_timeout_ticks);
-  return static_cast<uint32_t>(ticks - 1);
+  return promise.until;
 }
 
 }  // namespace flotilla::multiraft

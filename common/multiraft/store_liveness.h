@@ -40,7 +40,7 @@ struct Departure {
 
 // What this store has promised in one session. Only StoreLiveness uses it, under its lock.
 struct Promise {
-  uint64_t made_at = 0;  // The tick of the last one.
+  env::Instant until = env::Instant::min();
   // The followers here that it leaves out, after so many that the partner has acknowledged.
   std::deque<Departure> departed;
   uint64_t acknowledged = 0;
@@ -72,14 +72,14 @@ class StoreLiveness {
 
   std::optional<liveness::v1::SupportRequest> Request(StoreId to, env::Instant now);
   std::optional<liveness::v1::SupportResponse> OnRequest(
-      StoreId from, const liveness::v1::SupportRequest& request);
+      StoreId from, const liveness::v1::SupportRequest& request, env::Instant now);
   void OnResponse(StoreId from, const liveness::v1::SupportResponse& response, env::Instant now);
 
   // All open sessions, ordered by store.
   std::vector<SessionState> TakeSessions(int raft_worker);
-  // Leaves one follower out of later promises. Returns how many ticks of its election timeout have
-  // certainly passed since the last one, also if the session has ended.
-  uint32_t Depart(Promise& promise, const Departure& departure);
+  // Leaves one follower out of later promises. Returns until when the earlier ones bind it, also if
+  // the session has ended.
+  env::Instant Depart(Promise& promise, const Departure& departure);
 
  private:
   struct Link {

@@ -41,7 +41,8 @@ class StoreLivenessTest : public ::testing::Test {
     }
   }
   liveness::v1::SupportResponse Ask(Store& from, Store& to) {
-    return to.liveness->OnRequest(from.id, from.liveness->Request(to.id, now_).value()).value();
+    return to.liveness->OnRequest(from.id, from.liveness->Request(to.id, now_).value(), now_)
+        .value();
   }
   void Receive(const liveness::v1::SupportResponse& response) {
     leader_.liveness->OnResponse(follower_.id, response, now_);
@@ -84,22 +85,25 @@ TEST_F(StoreLivenessTest, ARestartedPartnerExtendsNothingOfTheOldSession) {
 
 TEST_F(StoreLivenessTest, ASessionEndsAfterAnElectionTimeoutOfRepeatedRequests) {
   Ticks(1);
+  const env::Instant asked = now_;
   const auto request = leader_.liveness->Request(follower_.id, now_).value();
   const SessionState session = follower_.Session().value();
   for (int tick = 0; tick < 10; ++tick) {
     EXPECT_TRUE(follower_.Session().has_value()) << tick;
-    follower_.liveness->OnRequest(leader_.id, request);
+    follower_.liveness->OnRequest(leader_.id, request, now_);
     Ticks(1);
   }
   EXPECT_FALSE(follower_.Session().has_value());
   Exchange(1);
-  EXPECT_EQ(follower_.liveness->Depart(*session.promise, {RegionId(7), 1}), 9u);
+  EXPECT_EQ(follower_.liveness->Depart(*session.promise, {RegionId(7), 1}),
+            asked + follower_.config.PromiseLength());
 }
 
 TEST_F(StoreLivenessTest, ADepartureArrivesOnceAndNoLaterThanAnyPromiseAfterIt) {
   const SessionState session = follower_.Session().value();
+  EXPECT_EQ(follower_.liveness->Depart(*session.promise, {RegionId(7), 4}),
+            now_ + follower_.config.PromiseLength());
   Ticks(3);
-  EXPECT_EQ(follower_.liveness->Depart(*session.promise, {RegionId(7), 4}), 2u);
   const auto late = Ask(leader_, follower_);
   Exchange(1);
   const std::vector<Departure> departures = leader_.Session().value().departures;
@@ -124,7 +128,7 @@ TEST_F(StoreLivenessTest, AStoreThatDoesNotTakePartNeitherRequestsNorGivesSuppor
   follower_.liveness->Tick(false);
   EXPECT_FALSE(follower_.liveness->Request(leader_.id, now_).has_value());
   const auto request = leader_.liveness->Request(follower_.id, now_).value();
-  EXPECT_FALSE(follower_.liveness->OnRequest(leader_.id, request).has_value());
+  EXPECT_FALSE(follower_.liveness->OnRequest(leader_.id, request, now_).has_value());
 }
 
 }  // namespace

@@ -55,5 +55,13 @@ TEST_F(TickerTest, MakesUpForNothingAfterAPause) {
   EXPECT_EQ(Ticks(), 1u);
 }
 
+TEST_F(TickerTest, CountsTheIntervalFromTheEndOfASlowTick) {
+  Ticker slow(milliseconds(100), &clock_, [this] { clock_.Advance(milliseconds(500)); });
+  slow.RunOnce();
+  clock_.Advance(milliseconds(100));
+  slow.RunOnce();
+  EXPECT_EQ(slow.next_deadline(), clock_.Now() + milliseconds(100));
+}
+
 }  // namespace
 }  // namespace flotilla::multiraft
