@@ -160,7 +160,7 @@ StoreCore::StoreCore(const StoreCoreOptions& options, const StoreIdentity& ident
                      .clock = deps_.clock}),
       txns_(PartsOfRequests(nullptr), options.kv,
             {&index_, deps_.engine, deps_.pd, deps_.loop, deps_.pool, deps_.background(),
-             reads_.plans(), &cluster_version_, &room_}),
+             reads_.plans(), &cluster_version_, &room_, &host_}),
       apis_(PartsOfRequests(&txns_.history()), options, *this),
       entrance_(PartsOfEntrance(options)) {
   AddStages();

@@ -36,6 +36,7 @@ class Transactions {
     ReadExecutor* plans = nullptr;
     const ClusterVersion* cluster_version = nullptr;
     DiskRoom* room = nullptr;
+    multiraft::Replicator* replicator = nullptr;
   };
   Transactions(const KvDependencies& store, const KvLimits& limits, const Parts& parts);
 

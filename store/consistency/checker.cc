@@ -355,27 +355,33 @@ void ConsistencyChecker::LookAtRounds(env::Instant now) {
 void ConsistencyChecker::BeginOwnIfDue(env::Instant now) {
   const env::Duration interval = *options_.interval;
   if (interval == env::Duration::zero() || own_runs_) return;
-  const std::optional<RegionId> region_id = NextDue(now);
-  if (!region_id.has_value() || rounds_.size() >= kMaxRounds) return;
-  due_[*region_id] = now + interval;
+  FollowLeaders(now);
+  if (by_due_.empty() || by_due_.begin()->first > now || rounds_.size() >= kMaxRounds) return;
+  const RegionId region_id = by_due_.begin()->second;
+  SetDue(region_id, now + interval);
+  // It may need another check sooner.
+  leaders_.LookAgain(region_id);
   own_runs_ = true;
   auto round = std::make_unique<Round>();
-  round->region_id = *region_id;
+  round->region_id = region_id;
   round->deadline = now + *options_.timeout;
   round->done = [this](const absl::StatusOr<Comparison>&) { own_runs_ = false; };
   Begin(std::move(round));
 }
 
-std::optional<RegionId> ConsistencyChecker::NextDue(env::Instant now) {
+void ConsistencyChecker::FollowLeaders(env::Instant now) {
   const env::Duration interval = *options_.interval;
   // Where it is shorter than it was, regions are due by the new one.
-  const bool is_changed = std::exchange(due_interval_, interval) != interval;
-  if (is_changed) due_.clear();
-  std::map<RegionId, env::Instant> due;
-  std::optional<RegionId> next;
-  for (const RegionViewPtr& view : parts_.index->All()) {
-    if (!view->IsLedHere()) continue;
-    const RegionId id = view->region.id();
+  if (std::exchange(due_interval_, interval) != interval) {
+    due_.clear();
+    by_due_.clear();
+    leaders_.LookAtAll();
+  }
+  for (const auto& [id, view] : leaders_.Take()) {
+    if (view == nullptr) {
+      SetDue(id, std::nullopt);
+      continue;
+    }
     const auto known = due_.find(id);
     // Regions that it comes to lead are spread over the interval.
     env::Instant when =
@@ -385,11 +391,15 @@ std::optional<RegionId> ConsistencyChecker::NextDue(env::Instant now) {
     if (view->region.has_quarantined() && !HasTrustedVoter(view->region.meta())) {
       when = std::min(when, now + kUndecidedInterval);
     }
-    due[id] = when;
-    if (when <= now && (!next.has_value() || when < due[*next])) next = id;
+    SetDue(id, when);
   }
-  due_ = std::move(due);
-  return next;
+}
+
+void ConsistencyChecker::SetDue(RegionId region_id, std::optional<env::Instant> when) {
+  if (const auto old = due_.extract(region_id)) by_due_.erase({old.mapped(), region_id});
+  if (!when.has_value()) return;
+  due_.emplace(region_id, *when);
+  by_due_.emplace(*when, region_id);
 }
 
 }  // namespace flotilla::store

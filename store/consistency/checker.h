@@ -13,6 +13,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <variant>
@@ -33,6 +34,7 @@
 #include "store/format/cluster_version.h"
 #include "store/operation/hash.h"
 #include "store/operation/quarantine.h"
+#include "store/region/leader_watch.h"
 #include "store/region/message_context.h"
 #include "store/region/region_index.h"
 #include "tikv/metapb.pb.h"
@@ -138,7 +140,9 @@ class ConsistencyChecker final : public env::Stage {
   // Rounds whose time is over, those that wait to be confirmed, and those to begin again.
   void LookAtRounds(env::Instant now);
   void BeginOwnIfDue(env::Instant now);
-  std::optional<RegionId> NextDue(env::Instant now);
+  void FollowLeaders(env::Instant now);
+  // None: the region is not checked any more.
+  void SetDue(RegionId region_id, std::optional<env::Instant> when);
 
   const ConsistencyOptions options_;
   // The interval by which due_ was made.
@@ -153,6 +157,8 @@ class ConsistencyChecker final : public env::Stage {
   Rounds rounds_;
   // By region: when its next check of this store's own is due.
   std::map<RegionId, env::Instant> due_;
+  std::set<std::pair<env::Instant, RegionId>> by_due_;
+  LeaderWatch leaders_{parts_.index, LeaderWatch::Interest::kViews};
   bool own_runs_ = false;
   std::vector<Comparison> untold_;
   // A merge or a split can refuse the proposal.

@@ -124,8 +124,13 @@ void ExpirySweeper::LookForWork(env::Instant now) {
   if (now < next_look_) return;
   next_look_ = now + std::min(kSearchInterval, parts_.interval);
   flusher_.MaybeFlush(*parts_.engine, now);
-  for (const RegionViewPtr& view : parts_.index->All()) {
-    if (IsDue(*view)) due_.push_back(view->region.id());
+  for (const auto& [id, view] : leaders_.Take()) {
+    if (view == nullptr) continue;
+    const PeerExpiry& expiry = view->peer->expiry;
+    if (expiry.swept_ms == 0 ||
+        std::min<int64_t>(expiry.due_ms, expiry.first_ms) != PeerExpiry::kNever)
+      leaders_.LookAgain(id);
+    if (IsDue(*view)) due_.push_back(id);
   }
   // The answer is there the next time.
   if (due_.empty() || TakeTime()) return;

@@ -25,6 +25,7 @@
 #include "common/pdclient/pd_client.h"
 #include "store/format/key_codec.h"
 #include "store/range/paced_stage.h"
+#include "store/region/leader_watch.h"
 #include "store/region/region_index.h"
 
 namespace flotilla::store {
@@ -98,6 +99,7 @@ class ExpirySweeper final : public PacedStage {
     int64_t millis = 0;
   } time_;
 
+  LeaderWatch leaders_{parts_.index, LeaderWatch::Interest::kViewsAndWrites};
   env::Instant next_look_{};
   std::deque<RegionId> due_;
   std::optional<Sweep> sweep_;

@@ -147,25 +147,22 @@ void GarbageCollector::BeginPass(env::Instant now) {
   next_pass_ = now + kPassInterval;
   has_failed_ = false;
   flusher_.MaybeFlush(*parts_.engine, now);
-  absl::btree_map<RegionId, Known> led;
   std::vector<std::pair<uint64_t, RegionViewPtr>> due;
-  for (RegionViewPtr& view : parts_.index->All()) {
-    const KeyRange& range = view->region.range();
-    if (!view->IsLedHere()) continue;
-    if (!parts_.codec->MayHoldTxnKeys(range) && !MayHaveRawChanges(*parts_.codec, view->region))
+  for (auto& [id, view] : leaders_.Take()) {
+    if (view == nullptr || (!parts_.codec->MayHoldTxnKeys(view->region.range()) &&
+                            !MayHaveRawChanges(*parts_.codec, view->region))) {
+      known_.erase(id);
       continue;
-    Known known{.peer = view->peer, .generation = view->peer->generation.load()};
-    const auto before = known_.find(view->region.id());
-    if (before != known_.end() && before->second.generation == known.generation &&
-        before->second.peer.lock() == view->peer) {
-      known = before->second;
     }
+    Known& known = known_[id];
+    const uint64_t generation = view->peer->generation.load();
+    if (known.generation != generation || known.peer.lock() != view->peer)
+      known = {.peer = view->peer, .generation = generation};
     known.written_before = std::exchange(known.written, view->peer->traffic.keys_written.load());
+    if (known.point == 0 || known.garbage() > 0) leaders_.LookAgain(id);
     const uint64_t priority = Priority(*view, known, now);
-    led.emplace(view->region.id(), std::move(known));
     if (priority > 0) due.emplace_back(priority, std::move(view));
   }
-  known_ = std::move(led);
   std::stable_sort(due.begin(), due.end(),
                    [](const auto& a, const auto& b) { return a.first < b.first; });
   for (auto& [priority, view] : due) due_.push_back(std::move(view));
@@ -175,7 +172,7 @@ void GarbageCollector::BeginPass(env::Instant now) {
 
 uint64_t GarbageCollector::Priority(const RegionView& view, const Known& known,
                                     env::Instant now) const {
-  const uint64_t garbage = known.left + (known.written - known.written_at_sweep);
+  const uint64_t garbage = known.garbage();
   if (known.point == 0) return garbage + 1;
   if (known.point >= HighestIn(point_, view.region.range())) return 0;
   const bool is_worth = garbage >= view.peer->approximate_keys.load() / kWorthShare ||
@@ -276,7 +273,10 @@ void GarbageCollector::EndJob(const absl::Status& status) {
     }
   }
   // So that the region is measured, and merged if it has become small.
-  if (sweep_->deleted > 0) sweep_->view->peer->traffic.range_deleted = true;
+  if (sweep_->deleted > 0) {
+    sweep_->view->peer->traffic.range_deleted = true;
+    if (parts_.replicator != nullptr) parts_.replicator->NoteUse(id);
+  }
   sweep_.reset();
   metrics_->waiting.Set(static_cast<double>(due_.size()));
   if (due_.empty() && !has_failed_) collected_ = point_.highest();

@@ -27,9 +27,11 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "common/engine/kv_engine.h"
+#include "common/multiraft/proposal.h"
 #include "store/format/key_codec.h"
 #include "store/format/safe_points.h"
 #include "store/range/paced_stage.h"
+#include "store/region/leader_watch.h"
 #include "store/region/region_index.h"
 #include "store/txn/commands.h"
 
@@ -61,6 +63,8 @@ class GarbageCollector final : public PacedStage {
     uint64_t max_entry_bytes = UINT64_MAX;
     // As TxnScheduler::RunInternal.
     std::function<void(RegionViewPtr, std::vector<std::string> keys, Decide, Done)> run_latched;
+    // Null: a hibernated region notices only at its next report that it has shrunk.
+    multiraft::Replicator* replicator = nullptr;
   };
   explicit GarbageCollector(Parts parts);
   ~GarbageCollector() override;
@@ -84,6 +88,8 @@ class GarbageCollector final : public PacedStage {
     uint64_t written_at_sweep = 0;
     uint64_t left = 0;
     env::Instant swept_at{};
+
+    uint64_t garbage() const { return left + (written - written_at_sweep); }
   };
   struct Sweep {
     RegionViewPtr view;
@@ -116,6 +122,7 @@ class GarbageCollector final : public PacedStage {
   const Parts parts_;
   const std::unique_ptr<Metrics> metrics_;
   DeletionFlusher flusher_;
+  LeaderWatch leaders_{parts_.index, LeaderWatch::Interest::kViewsAndWrites};
   absl::btree_map<RegionId, Known> known_;
 
   // These describe the present or the last pass.

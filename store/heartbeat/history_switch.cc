@@ -91,10 +91,13 @@ void HistorySwitch::Poll() {
       parts_.cluster_version->Get() < kNewestClusterVersion) {
     return follow(absl::StatusOr<Answer>(absl::CancelledError("history cannot be switched")));
   }
-  pending_ = parts_.index->Overlapping(parts_.codec->RawPartOf({}));
-  std::erase_if(pending_, [](const RegionViewPtr& view) {
-    return !view->region.history().is_pending() || !view->IsLedHere();
-  });
+  pending_.clear();
+  for (const auto& [id, view] : leaders_.Take()) {
+    if (view == nullptr) continue;
+    if (view->region.history().is_pending()) pending_.push_back(view);
+    // PD's answer decides what else it needs.
+    leaders_.LookAgain(id);
+  }
   auto on_wish = [follow, pd = parts_.pd, needs_timestamp = !pending_.empty()](
                      absl::StatusOr<history::v1::GetWishResponse> wish) {
     if (!wish.ok()) return follow(absl::StatusOr<Answer>(wish.status()));
@@ -118,26 +121,29 @@ void HistorySwitch::Follow(const absl::StatusOr<Answer>& answer) {
   const HistoryWish wish(*parts_.codec, answer->wish);
   {
     MutexLock lock(mutex_);
-    wish_ = wish;
+    if (std::exchange(wish_, wish) != wish) leaders_.LookAtAll();
     std::erase_if(ending_, [](const auto& entry) { return entry.second.expired(); });
   }
   std::map<RegionId, Reign> was_unwanted = std::exchange(unwanted_, {});
-  for (const RegionViewPtr& view : parts_.index->All()) {
+  for (const auto& [id, view] : leaders_.Take()) {
+    if (view == nullptr) continue;
     const Reign reign(view->peer->term.load(), view->region.version());
+    // The term is one in which it leads only if it still does after that was read.
     if (!view->IsLedHere()) continue;
     const backup::HistoryState& state = view->region.history();
     const HistoryMode wanted = wish.ModeFor(parts_.codec->RawPartOf(view->region.range()));
+    if (wanted != state.mode || state.is_pending()) leaders_.LookAgain(id);
     if (wanted == state.mode) continue;
     if (state.mode != HistoryMode::kOn && wanted != HistoryMode::kOff) {
       Propose(*view, reign.first, state.SwitchedTo(wanted), nullptr);
       continue;
     }
-    unwanted_[view->region.id()] = reign;
-    if (was_unwanted[view->region.id()] != reign) continue;
+    unwanted_[id] = reign;
+    if (was_unwanted[id] != reign) continue;
     const auto unsettled = std::make_shared<bool>();
     {
       MutexLock lock(mutex_);
-      if (!ending_.try_emplace(view->region.id(), unsettled).second) continue;
+      if (!ending_.try_emplace(id, unsettled).second) continue;
     }
     Propose(*view, reign.first, state.SwitchedTo(wanted), unsettled);
   }

@@ -19,6 +19,7 @@
 #include "store/format/cluster_version.h"
 #include "store/format/key_codec.h"
 #include "store/heartbeat/pd_poller.h"
+#include "store/region/leader_watch.h"
 #include "store/request/call.h"
 #include "store/request/local_reader.h"
 
@@ -32,6 +33,7 @@ class HistoryWish {
 
   // `raw` is the part of the region that has raw keys.
   backup::HistoryState::Mode ModeFor(const KeyRange& raw) const;
+  bool operator==(const HistoryWish&) const = default;
 
  private:
   // Of engine keys, ascending.
@@ -77,6 +79,7 @@ class HistorySwitch final : public PdPoller {
   absl::Status CheckBegun(const ReadPermit& permit, std::string_view key);
 
   const Parts parts_;
+  LeaderWatch leaders_{parts_.index, LeaderWatch::Interest::kViews};
   // The regions that were led here and pending when PD was asked.
   std::vector<RegionViewPtr> pending_;
   // The regions whose history was not wanted in the last answer.

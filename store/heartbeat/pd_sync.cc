@@ -72,9 +72,9 @@ void PdSync::Ask(uint64_t refused_version) {
   if (parts_.lacks_cpu) request.set_lacks_cpu(parts_.lacks_cpu());
   if (parts_.safe_ts) {
     uint64_t min = UINT64_MAX;
-    for (const RegionViewPtr& view : parts_.index->All()) {
-      if (!parts_.codec->MayHoldTxnKeys(view->region.range())) continue;
-      min = std::min(min, parts_.safe_ts(*view));
+    for (const KeyRange& range : parts_.codec->TxnSpace()) {
+      for (const RegionViewPtr& view : parts_.index->Overlapping(range))
+        min = std::min(min, parts_.safe_ts(*view));
     }
     request.set_safe_ts(min);
   }

@@ -44,11 +44,11 @@ absl::Status IngestTables(engine::KvEngine& engine, const IngestCommand& command
 }
 
 void CountIngested(const IngestCommand& command, PublishedPeer& peer) {
+  if (command.expiring > 0)
+    peer.expiry.OnWritten(static_cast<int64_t>(command.first_expiry_ms), command.expiring);
   peer.traffic.CountWritten(command.keys, command.bytes);
   peer.traffic.bytes_ingested += command.bytes;
   peer.traffic.keys_ingested += command.keys;
-  if (command.expiring == 0) return;
-  peer.expiry.OnWritten(static_cast<int64_t>(command.first_expiry_ms), command.expiring);
 }
 
 }  // namespace flotilla::store

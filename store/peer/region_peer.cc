@@ -216,6 +216,7 @@ void RegionPeer::OnRoleChange(const raft::SoftState& state, Term term) {
   role_ = state.role;
   term_ = term;
   published_->ShowLeader(state.leader, term, leads());
+  if (leads() != led) env_.index->NoteChange(self_.region_id);
   if (state.leader != PeerId()) SawLeader(env_.clock->Now());
   if (leads() != led) followers_.Clear();
   inspection_.is_needed = true;

@@ -131,6 +131,7 @@ void RegionPeer::SendReport(bool is_routine) {
   if (view_ == nullptr || destroying_) return;
   const env::Instant now = env_.clock->Now();
   report_.next = now + report_.interval;
+  env_.index->NoteChange(self_.region_id);
   if (handle_->hibernated()) HearMembers();
   followers_.Update(handle_->node().Status(), now);
   growth_.OnReported(published_->approximate_bytes.load());

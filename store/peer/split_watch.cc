@@ -43,6 +43,7 @@ void GrowthWatch::AddIngested(PublishedPeer& peer) {
   peer.approximate_bytes += added.bytes;
   peer.approximate_keys += added.keys;
   peer.written_when_measured += added.bytes;
+  peer.traffic.mark.Set();
   measured_ = {measured_.bytes + added.bytes, measured_.keys + added.keys};
 }
 

@@ -93,7 +93,10 @@ void RegionIndex::PutLocked(std::vector<RegionViewPtr> views) {
         << "region " << view->region.id() << " overlaps region "
         << std::prev(next)->second->region.id();
     by_start_.insert_or_assign(range.start, view);
-    by_id_.insert_or_assign(view->region.id(), std::move(view));
+    const RegionId id = view->region.id();
+    view->peer->traffic.mark.Attach(&changes_, id);
+    changes_.NoteChange(id);
+    by_id_.insert_or_assign(id, std::move(view));
   }
 }
 
@@ -132,6 +135,14 @@ void RegionIndex::RemoveLocked(RegionId region_id) {
   if (it == by_id_.end()) return;
   by_start_.erase(it->second->region.range().start);
   by_id_.erase(it);
+  changes_.NoteChange(region_id);
+}
+
+void RegionIndex::NoteChange(RegionId region_id) {
+  const RegionViewPtr view = Find(region_id);
+  if (view == nullptr) return;
+  view->peer->traffic.mark.Clear();
+  changes_.NoteChange(region_id);
 }
 
 RegionViewPtr RegionIndex::Obstacle(RegionId region_id, const KeyRange& range) const {

@@ -26,6 +26,7 @@
 #include "store/region/load_samples.h"
 #include "store/region/recent_writes.h"
 #include "store/region/region.h"
+#include "store/region/region_changes.h"
 #include "store/txn/gaps.h"
 
 namespace flotilla::store {
@@ -34,6 +35,8 @@ namespace flotilla::store {
 struct PeerTraffic {
   std::atomic<uint64_t> bytes_written{0};
   std::atomic<uint64_t> keys_written{0};
+  // It is set after writes, and after a change of the region's size.
+  WriteMark mark;
   // The part of those two that came as tables, into ranges that had no keys.
   std::atomic<uint64_t> bytes_ingested{0};
   std::atomic<uint64_t> keys_ingested{0};
@@ -53,8 +56,9 @@ struct PeerTraffic {
 
   uint64_t AllKeysRead() const { return keys_read.load() + keys_scanned.load(); }
   void CountWritten(uint64_t keys, uint64_t bytes) {
-    keys_written.fetch_add(keys, std::memory_order_relaxed);
-    bytes_written.fetch_add(bytes, std::memory_order_relaxed);
+    keys_written += keys;
+    bytes_written += bytes;
+    mark.Set();
   }
   void CountGet(std::string_view engine_key, uint64_t bytes) {
     keys_read.fetch_add(1, std::memory_order_relaxed);
@@ -194,6 +198,9 @@ class RegionIndex {
   // more.
   bool Update(RegionViewPtr view);
   void Remove(RegionId region_id);
+  // Tells the LeaderWatches that what the region's peer publishes has changed.
+  void NoteChange(RegionId region_id);
+  RegionChanges& changes() const { return changes_; }
 
   // Keeps `range` for a region that is about to take it by a snapshot: no other region may reserve
   // or hold any of it until Release. A region has one reservation; a new one replaces it. False
@@ -220,6 +227,7 @@ class RegionIndex {
   RegionViewPtr ObstacleLocked(RegionId region_id, const KeyRange& range) const
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
+  mutable RegionChanges changes_;
   mutable Mutex mutex_;
   // Every request calls Find, which therefore takes only one of these. A change takes all.
   mutable std::array<Stripe, 17> stripes_;

@@ -27,29 +27,38 @@ uint32_t KeyspaceSizes::KeyspaceOf(const KeyRange& region) const {
   return codec_->KeyspaceOfKey(region.start).value_or(kPlainKeys);
 }
 
+void KeyspaceSizes::AddToTotal(const Led& led, int sign) {
+  const auto times = static_cast<uint64_t>(sign);
+  auto& [regions, size] = totals_[led.keyspace];
+  size.set_keyspace_id(led.keyspace);
+  size.set_bytes(size.bytes() + times * led.bytes);
+  size.set_keys(size.keys() + times * led.keys);
+  size.set_unmeasured_bytes(size.unmeasured_bytes() + times * led.unmeasured_bytes);
+  regions += times;
+  if (regions == 0) totals_.erase(led.keyspace);
+}
+
 std::vector<usage::v1::Size> KeyspaceSizes::Survey() {
-  std::map<uint32_t, usage::v1::Size> sizes;
-  std::map<RegionId, Led> before = std::exchange(led_, {});
-  for (const RegionViewPtr& view : index_->All()) {
-    if (!view->IsLedHere()) continue;
+  for (const auto& [id, view] : leaders_.Take()) {
+    const auto known = led_.extract(id);
+    if (known) AddToTotal(known.mapped(), -1);
+    if (view == nullptr) continue;
     const PublishedPeer& peer = *view->peer;
     const uint64_t measured = peer.written_when_measured.load();
     const uint64_t written = peer.traffic.bytes_written.load();
-    auto known = before.extract(view->region.id());
-    Led& led = known ? led_.insert(std::move(known)).position->second
-                     : led_[view->region.id()] = {.written_before = written};
-    led.keyspace = KeyspaceOf(view->region.range());
-    led.unmeasured_bytes = written - std::min(written, std::max(measured, led.written_before));
-    usage::v1::Size& size = sizes[led.keyspace];
-    size.set_keyspace_id(led.keyspace);
-    size.set_bytes(size.bytes() + peer.approximate_bytes.load());
+    const uint64_t before = known ? known.mapped().written_before : written;
     const double keys = static_cast<double>(peer.approximate_keys.load()) * peer.live_share.load();
-    size.set_keys(size.keys() + static_cast<uint64_t>(std::llround(keys)));
-    size.set_unmeasured_bytes(size.unmeasured_bytes() + led.unmeasured_bytes);
+    const Led& led =
+        led_[id] = {.keyspace = KeyspaceOf(view->region.range()),
+                    .written_before = before,
+                    .unmeasured_bytes = written - std::min(written, std::max(measured, before)),
+                    .bytes = peer.approximate_bytes.load(),
+                    .keys = static_cast<uint64_t>(std::llround(keys))};
+    AddToTotal(led, 1);
   }
   std::vector<usage::v1::Size> list;
-  list.reserve(sizes.size());
-  for (auto& [id, size] : sizes) list.push_back(std::move(size));
+  list.reserve(totals_.size());
+  for (const auto& [keyspace, total] : totals_) list.push_back(total.size);
   return list;
 }
 

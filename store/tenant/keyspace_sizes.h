@@ -18,6 +18,7 @@
 #include "common/env/clock.h"
 #include "flotilla/usage.pb.h"
 #include "store/format/key_codec.h"
+#include "store/region/leader_watch.h"
 #include "store/region/region_index.h"
 
 namespace flotilla::store {
@@ -45,6 +46,12 @@ class KeyspaceSizes {
     // The region's PeerTraffic::bytes_written when this store began to lead it.
     uint64_t written_before = 0;
     uint64_t unmeasured_bytes = 0;
+    uint64_t bytes = 0;
+    uint64_t keys = 0;
+  };
+  struct Total {
+    size_t regions = 0;
+    usage::v1::Size size;
   };
   struct Verdict {
     bool is_spent = false;
@@ -53,6 +60,8 @@ class KeyspaceSizes {
   };
 
   uint32_t KeyspaceOf(const KeyRange& region) const;
+  // `sign` is 1 or -1.
+  void AddToTotal(const Led& led, int sign);
   void MaybeMeasure(const std::vector<uint32_t>& keyspaces, env::Instant now);
 
   const RegionIndex* const index_;
@@ -60,7 +69,9 @@ class KeyspaceSizes {
   const Measure measure_;
   // The raw and the transactional keys of the default keyspace.
   std::vector<KeyRange> of_default_;
+  LeaderWatch leaders_{index_, LeaderWatch::Interest::kViewsAndWrites};
   std::map<RegionId, Led> led_;
+  std::map<uint32_t, Total> totals_;
   std::map<uint32_t, Verdict> verdicts_;
   bool has_followed_ = false;
   env::Instant next_measurement_{};
