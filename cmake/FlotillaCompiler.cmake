@@ -24,6 +24,8 @@ elseif(FLOTILLA_SANITIZE OR FLOTILLA_FUZZ)
   set(optimization -O1)
 else()
   set(optimization -O2)
+  # It drops the assertions in the headers of Protobuf and abseil, which sanitized builds keep. Our CHECKs always run.
+  add_compile_options(-DNDEBUG)
 endif()
 # Most tests take longer to optimize than to run.
 add_compile_options($<IF:$<BOOL:$<TARGET_PROPERTY:FLOTILLA_UNOPTIMIZED>>,-O0,${optimization}>)
