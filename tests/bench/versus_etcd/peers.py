@@ -1,4 +1,4 @@
-"""Writes in many groups beside two programs that bring their own servers and load: Dragonboat, and a bound without RPCs or checks."""
+"""Writes in many groups beside two programs with their own servers and load: Dragonboat, and a bound without RPCs or checks."""
 from __future__ import annotations
 
 import dataclasses

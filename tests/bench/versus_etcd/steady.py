@@ -240,7 +240,8 @@ def parse_options() -> argparse.Namespace:
     options = parser.parse_args()
     if options.only and (options.write_docs or options.minutes or options.peers):
         parser.error("--only excludes --write-docs, --minutes and --peers")
-    if options.peers and (options.minutes or not all((options.peers / name / "run").exists() for name in ("dragonboat", "floor"))):
+    lacks_peers = options.peers and not all((options.peers / name / "run").exists() for name in ("dragonboat", "floor"))
+    if lacks_peers or (options.peers and options.minutes):
         parser.error("--peers needs DIR/dragonboat/run and DIR/floor/run, and excludes --minutes")
     if options.write_docs and options.cases != list(CASES):
         parser.error("--write-docs needs all cases")
