@@ -100,6 +100,7 @@ class ConsoleTest(ClusterCase):
         page.click(".selection a", "Raft state")
         page.wait_text("[data-key='append response'] strong", "/s")
         page.until(lambda: sorted(page.texts(".replica .badge")) == ["follower", "follower", "leader"], "the roles")
+        page.wait_text(".replica [data-key=Heartbeats] dd", "between stores")
         applied = page.text(".replica [data-key=Applied] dd")
         page.until(lambda: page.text(".replica [data-key=Applied] dd") != applied, "the log to grow")
 

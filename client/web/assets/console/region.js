@@ -91,7 +91,7 @@ function replicaCard(replica, replicas) {
   const head = h("div.card-head", {},
     h("h2.row", {}, storeChip(store, replica.leader), `Store ${store}`,
       h("span.muted.small", {}, `peer ${peer}`)),
-    h("div.row", {}, raft && raft.hibernated && badge("", "hibernated"), roleBadge(replica)));
+    roleBadge(replica));
   const progress = replica.progress ? `${replica.progress}, ${replica.inflight} in flight` : NONE;
   if (!raft) {
     return h("section.card.replica", { key: peer }, head,
@@ -110,6 +110,7 @@ function replicaCard(replica, replicas) {
       ["Term", raft.term],
       ["Voted for", elected ? `store ${elected.store}` : raft.vote ? `peer ${raft.vote}` : NONE],
       ["Truncated at", whole(raft.truncated)],
+      ["Heartbeats", raft.hibernated ? "between stores" : "within the region"],
       replica.leader ? ["Proposals", `${raft.proposals} pending`] : ["Lag", lagText(replica)],
       replica.leader ? ["Reads", `${raft.reads} pending`] : ["Replication", progress],
     ]));
