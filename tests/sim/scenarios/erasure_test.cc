@@ -143,18 +143,18 @@ TEST_F(HiddenLockTest, ALockMayMoveToAStoreThatHasRespondedAlready) {
   ExpectWholeCommitAfter(deletion);
 }
 
-TEST_F(ErasureTest, ItWakesOtherRegionsOnlyIfAStoreDoesNotRespond) {
-  const auto has_lease = [this] {
-    return ViewOn(node(2), right_)->peer->lease.ValidAt(node(2).scheduler().Now());
+TEST_F(ErasureTest, ItWakesNoOtherRegionEvenIfAStoreDoesNotRespond) {
+  const auto rounds = [this] {
+    return Metric(node(2), R"(flotilla_raft_reads_total{by="index"})");
   };
   Restart(node(0));
   for (const bool is_silent : {false, true}) {
     RunFor(std::chrono::minutes(1));
     Put(left_, "old");
-    ASSERT_FALSE(has_lease());
+    const double before = rounds();
     if (is_silent) cluster_->fabric().Cut(node(1).host(), node(0).host());
     EXPECT_TRUE(IsOk(Ask(node(1), Deletion())));
-    EXPECT_EQ(has_lease(), is_silent);
+    EXPECT_EQ(rounds(), before);
   }
 }
 

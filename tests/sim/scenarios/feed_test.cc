@@ -343,8 +343,11 @@ TEST_F(FeedTest, OldValuesMakeNoWriteTooLarge) {
   raw.BatchDeleteAsync(keys, {}, note);
   EXPECT_EQ(outcome(), "OK");
   feed_ = feed::Feed::Open(client::RangeSource::Of(raw.core()), options).value();
-  RunFor(std::chrono::seconds(1));
-  TakeBatch();
+  const auto has_all = [&] {
+    TakeBatch();
+    return events_.size() >= keys.size();
+  };
+  EXPECT_TRUE(RunUntil(has_all, std::chrono::seconds(1)));
   feed_->Cancel();
   ASSERT_THAT(TextsOf(events_, 0), ElementsAre("DELETE a ", "DELETE b ", "DELETE c "));
   EXPECT_EQ(events_[2].old_value().size(), 3u << 20);

@@ -19,7 +19,8 @@ TEST_F(TxnClusterTest, S19_ResolveLockWithoutKeysResolvesTenThousandLocksAndNoOt
   const std::string others = Key("a15000+");
   ASSERT_TRUE(IsOk(Do(Begin(others).Prewrite({others}))));
   ASSERT_TRUE(IsOk(Do(txn.Resolve(Now()), left_)));
-  EXPECT_EQ(LocksOn(node(1)), 2u);
+  // It is a follower of the other region, and applies that lock later.
+  EXPECT_TRUE(RunUntil([this] { return LocksOn(node(1)) == 2; }, seconds(2)));
   EXPECT_EQ(Metric(node(1), "flotilla_txn_locks_resolved_total"), 10'000);
   EXPECT_EQ(Read(keys.front()), "new");
   EXPECT_EQ(Read(keys.back()), "new");
