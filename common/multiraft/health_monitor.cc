@@ -171,7 +171,8 @@ void HealthMonitor::MeasureLinks() {
         partner.present_delay_ms >= kCongestedMs ? partner.congested_for + 1 : 0;
     if (partner.alive_until == 0) continue;
     if (symptoms_.is_busy() || partner.symptoms.is_busy()) partner.ExcuseRoundTrips();
-    lower(silent_for, partner.silent_for);
+    // A partner without a common group may simply have stopped asking.
+    if (partner.shares_until >= tick_) lower(silent_for, partner.silent_for);
     if (!is_alive) continue;
     lower(blocked_for, partner.blocked_for);
     // The link to a new or a busy partner has not shown that it is good.

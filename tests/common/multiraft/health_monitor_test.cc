@@ -151,6 +151,14 @@ TEST_F(HealthMonitorTest, ProbesEndWithTheLastCommonGroup) {
   EXPECT_TRUE(on_the_way_.empty());
 }
 
+TEST_F(HealthMonitorTest, AHostIsNotCutOffWhenItsLastPartnerStopsAsking) {
+  one_.contacts.partners.clear();
+  for (uint64_t tick = 0; tick < 4 * HealthMonitor::kPartnerTicks; ++tick) {
+    Ticks(1);
+    ASSERT_LT(two_.monitor.Report().symptoms().silent_ms(), 1000u) << tick;
+  }
+}
+
 TEST_F(HealthMonitorTest, OnlyAPartnerThatHasNotLostPdSucceedsOneThatHas) {
   const auto pass = [&](int seconds, bool other_reaches_pd) {
     for (int i = 0; i < 2 * seconds; ++i) {
