@@ -344,6 +344,16 @@ std::shared_ptr<const Handicap> HealthMonitor::handicap() const {
   return handicap_;
 }
 
+bool HealthMonitor::IsAiling(StoreId store) const {
+  const uint64_t timeout = config_->election_timeout_ticks;
+  MutexLock lock(mutex_);
+  if (store == config_->store_id) return symptoms_.recent_stall_ms() >= MillisOf(timeout);
+  const auto partner = partners_.find(store);
+  return partner != partners_.end() &&
+         (partner->second.symptoms.recent_stall_ms() >= MillisOf(timeout) ||
+          partner->second.blocked_for >= timeout);
+}
+
 liveness::v1::ServerHealth HealthMonitor::Report() const {
   liveness::v1::ServerHealth health;
   MutexLock lock(mutex_);

@@ -65,6 +65,8 @@ class HealthMonitor {
   bool WantsSync() const;
   // Null: there is none.
   std::shared_ptr<const Handicap> handicap() const;
+  // That host, which may be this one, has lately stalled or got no entries for an election timeout.
+  bool IsAiling(StoreId store) const;
   liveness::v1::ServerHealth Report() const;
 
  private:

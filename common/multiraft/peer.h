@@ -84,6 +84,7 @@ class Peer final : public PeerHandle {
   const raft::RawNode& node() const override { return *node_; }
   Index applied() const override { return applied_.index; }
   bool hibernated() const override { return hibernation_->hibernated(); }
+  bool IsAiling(StoreId store) const override { return env_->health.monitor->IsAiling(store); }
   void Propose(Proposal proposal) override;
   void Campaign() override;
   void TransferLeadership(PeerId target) override { OfferLeadership(target).IgnoreError(); }

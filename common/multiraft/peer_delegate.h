@@ -33,6 +33,8 @@ class PeerHandle {
   virtual Index applied() const = 0;
   // The group is hibernated: sessions between its stores replace its heartbeats (hibernation.h).
   virtual bool hibernated() const = 0;
+  // By the probes between hosts, which know it seconds before PD does (HealthMonitor::IsAiling).
+  virtual bool IsAiling(StoreId store) const = 0;
   virtual void Propose(Proposal proposal) = 0;
   virtual void Campaign() = 0;
   virtual void TransferLeadership(PeerId target) = 0;

@@ -35,23 +35,28 @@ std::optional<RegionState> LoadFlushed(const engine::KvEngine& engine, RegionId 
 }  // namespace
 
 absl::Status MergeDriver::CheckProposal(const Region& region, uint64_t version,
-                                        std::string_view body,
-                                        const FollowerWatch& followers) const {
+                                        std::string_view body, const FollowerWatch& followers,
+                                        const multiraft::PeerHandle& peer) const {
   const auto merge = DecodeMerge(version, body);
   CHECK_OK(merge.status());
   RETURN_IF_ERROR(CheckMerge(region, *merge));
   if (merge->step != MergeStep::kPrepare) return absl::OkStatus();
-  return CheckBeginning(merge->other, followers);
+  return CheckBeginning(merge->other, followers, peer);
 }
 
 absl::Status MergeDriver::CheckBeginning(const metapb::Region& target,
-                                         const FollowerWatch& followers) const {
+                                         const FollowerWatch& followers,
+                                         const multiraft::PeerHandle& peer) const {
   const RegionViewPtr beside = parts_.index->Find(RegionId(target.id()));
   if (beside == nullptr) {
     return Unfit(absl::StrCat("region ", target.id(), ", the target, is not on this store"));
   }
   RETURN_IF_ERROR(beside->region.CheckEpoch(EpochOf(target)));
   RETURN_IF_ERROR(beside->region.CheckNotMerging());
+  for (const metapb::Peer& member : target.peers()) {
+    if (peer.IsAiling(StoreId(member.store_id())))
+      return Unfit(absl::StrCat("store ", member.store_id(), " has stalled or gets no entries"));
+  }
   const env::Instant now = parts_.clock->Now();
   for (const auto& [replica, heard] : followers.heard()) {
     if (!followers.pending().contains(replica) && now - heard <= kPresence) continue;

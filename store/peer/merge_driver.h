@@ -47,7 +47,8 @@ class MergeDriver {
   // May this leader propose the kMerge with that version and body now? See
   // PeerDelegate::CheckProposal.
   absl::Status CheckProposal(const Region& region, uint64_t version, std::string_view body,
-                             const FollowerWatch& followers) const;
+                             const FollowerWatch& followers,
+                             const multiraft::PeerHandle& peer) const;
 
   // Does what can be done now. After each change of a region that takes part in a merge, and after
   // each tick. False: the source's peer has left its keys to the target, and is being stopped.
@@ -67,8 +68,9 @@ class MergeDriver {
     return peer.node().role() == raft::Role::kLeader;
   }
   // Checks that the region may begin to merge into `target` now. Every replica must flush before
-  // the keys are served again, so one that is down or behind would block the region.
-  absl::Status CheckBeginning(const metapb::Region& target, const FollowerWatch& followers) const;
+  // the keys are served again, so one that is down, stalled or behind would block the region.
+  absl::Status CheckBeginning(const metapb::Region& target, const FollowerWatch& followers,
+                              const multiraft::PeerHandle& peer) const;
   // Forgets messages sent at an earlier step, or to another leader.
   void Note(const Region& region, PeerId leader);
   bool IsTimeToSpeak();

@@ -89,7 +89,7 @@ absl::Status RegionPeer::CheckProposal(const multiraft::Proposal& proposal) {
   CHECK_OK(header.status());
   if (header->kind == CommandKind::kMerge) {
     if (handle_->hibernated()) HearMembers();
-    return merge_.CheckProposal(region, header->version, command, followers_);
+    return merge_.CheckProposal(region, header->version, command, followers_, *handle_);
   }
   if (region.merge().IsSource()) return region.CheckNotMerging();
   // The disk may have filled up since the write was accepted.

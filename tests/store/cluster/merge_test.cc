@@ -221,6 +221,26 @@ TEST_F(MergeClusterTest, AReplicaThatIsAwayKeepsItFromBeginning) {
   EXPECT_TRUE(RunUntilMerged(child_, kParent));
 }
 
+// Found by flotilla-sim: a region that had just left a hung leader was stopped again by a merge.
+TEST_F(MergeClusterTest, AStoreThatHasStalledKeepsItFromBeginningBeforePdKnows) {
+  const auto hold_apply = [this](bool hold) {
+    for (const char* stage : {"apply-0", "apply-1"}) cluster_.process(3).HoldStage(stage, hold);
+  };
+  const uint64_t version = LeaderOf(child_)->region.version();
+  Lead(child_, 1);
+  Lead(kParent, 1);
+  hold_apply(true);
+  WriteAll("during");
+  cluster_.world().RunFor(milliseconds(2500));
+  Merge(child_, kParent);
+  cluster_.world().RunFor(seconds(1));
+  EXPECT_EQ(LeaderOf(child_)->region.version(), version);
+  hold_apply(false);
+  cluster_.world().RunFor(seconds(2));
+  Merge(child_, kParent);
+  EXPECT_TRUE(RunUntilMerged(child_, kParent));
+}
+
 TEST_F(MergeClusterTest, AReplicaThatDiesMeanwhileEndsItAndTheSourceServesAgain) {
   Lead(child_, 1);
   Lead(kParent, 2);
