@@ -82,10 +82,11 @@ void Raft::OnVoteRequest(const Message& message, const VoteRequest& request) {
 
 void Raft::YieldPreVote(PeerId other, EntryId last) {
   if (!config_.dialect.yield_pre_votes || !std::holds_alternative<PreCandidateRole>(role_)) return;
-  // Granted, so that the other log is not older. The election timer restarts: if the other's
-  // election fails, ours follows.
+  // Granted, so that the other log is not older.
   if (last == log_.last() && other < id()) return;
   BecomeFollower(term_, PeerId(0));
+  // The other may hear nobody. Unless its request for a vote comes soon, our election follows.
+  election_elapsed_ticks_ = randomized_timeout_ticks_ - config_.election_timeout_ticks / 2;
 }
 
 void Raft::OnVoteResponse(const Message& message, const VoteResponse& response) {

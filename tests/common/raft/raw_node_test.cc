@@ -302,6 +302,19 @@ TEST(RawNodeTest, OfTwoPreCandidatesThatMeetTheNewerLogWins) {
   EXPECT_EQ(cluster.raw(1).role(), Role::kLeader);
 }
 
+// Found by flotilla-sim: a former leader that heard nothing cost its group a second timeout.
+TEST(RawNodeTest, APreCandidateThatYieldsToADeafOneTriesAgainSoon) {
+  const uint32_t timeout = Config().election_timeout_ticks;
+  MiniCluster cluster(3, Config());
+  cluster.drop = [](const Message& message) { return message.to == PeerId(3); };
+  ASSERT_TRUE(cluster.raw(1).Campaign().ok());
+  ASSERT_TRUE(cluster.raw(3).Campaign().ok());
+  cluster.Settle();
+  ASSERT_EQ(cluster.raw(1).role(), Role::kFollower);
+  cluster.TickAll(timeout / 2);
+  EXPECT_EQ(cluster.raw(1).role(), Role::kLeader);
+}
+
 // However long before the last check of the quorum it began.
 TEST(RawNodeTest, ALeaderBearsTheSilenceOfItsFollowersForTwoElectionTimeouts) {
   const Config config;
