@@ -171,10 +171,12 @@ void HealthMonitor::MeasureLinks() {
         partner.present_delay_ms >= kCongestedMs ? partner.congested_for + 1 : 0;
     if (partner.alive_until == 0) continue;
     if (symptoms_.is_busy() || partner.symptoms.is_busy()) partner.ExcuseRoundTrips();
-    // A partner without a common group may simply have stopped asking.
-    if (partner.shares_until >= tick_) lower(silent_for, partner.silent_for);
+    // A partner without a common group may have stopped asking, or ask only because it is failing.
+    if (partner.shares_until >= tick_) {
+      lower(silent_for, partner.silent_for);
+      if (is_alive) lower(blocked_for, partner.blocked_for);
+    }
     if (!is_alive) continue;
-    lower(blocked_for, partner.blocked_for);
     // The link to a new or a busy partner has not shown that it is good.
     if (partner.round_trips_us.size() >= kPresentRoundTrips && !partner.symptoms.is_busy()) {
       lower(delay_ms, std::max<uint64_t>(partner.delay_ms, 1));

@@ -159,6 +159,13 @@ TEST_F(HealthMonitorTest, AHostIsNotCutOffWhenItsLastPartnerStopsAsking) {
   }
 }
 
+TEST_F(HealthMonitorTest, AHostWithoutGroupsIsNotBlamedForAPartnersBlockedLink) {
+  blocks_entries_ = true;
+  Ticks(50);
+  EXPECT_GE(one_.monitor.Report().symptoms().blocked_ms(), 4000u);
+  EXPECT_EQ(two_.monitor.Report().symptoms().blocked_ms(), 0u);
+}
+
 TEST_F(HealthMonitorTest, OnlyAPartnerThatHasNotLostPdSucceedsOneThatHas) {
   const auto pass = [&](int seconds, bool other_reaches_pd) {
     for (int i = 0; i < 2 * seconds; ++i) {
