@@ -23,6 +23,15 @@ constexpr env::Duration kPresence = std::chrono::seconds(2);
 
 absl::Status Unfit(const std::string& why) { return absl::FailedPreconditionError(why); }
 
+// Both regions have their replicas on the same stores, so either may be given.
+absl::Status CheckStores(const metapb::Region& region, const multiraft::PeerHandle& peer) {
+  for (const metapb::Peer& member : region.peers()) {
+    if (peer.IsAiling(StoreId(member.store_id())))
+      return Unfit(absl::StrCat("store ", member.store_id(), " has stalled or gets no entries"));
+  }
+  return absl::OkStatus();
+}
+
 std::optional<RegionState> LoadFlushed(const engine::KvEngine& engine, RegionId region) {
   const auto data = engine.GetFlushed(engine::ColumnFamily::kMeta, RegionStateKey(region));
   CHECK_OK(data.status());
@@ -53,10 +62,7 @@ absl::Status MergeDriver::CheckBeginning(const metapb::Region& target,
   }
   RETURN_IF_ERROR(beside->region.CheckEpoch(EpochOf(target)));
   RETURN_IF_ERROR(beside->region.CheckNotMerging());
-  for (const metapb::Peer& member : target.peers()) {
-    if (peer.IsAiling(StoreId(member.store_id())))
-      return Unfit(absl::StrCat("store ", member.store_id(), " has stalled or gets no entries"));
-  }
+  RETURN_IF_ERROR(CheckStores(target, peer));
   const env::Instant now = parts_.clock->Now();
   for (const auto& [replica, heard] : followers.heard()) {
     if (!followers.pending().contains(replica) && now - heard <= kPresence) continue;
@@ -121,7 +127,8 @@ void MergeDriver::AdvanceSource(const Region& region, multiraft::PeerHandle& pee
   if (has_yielded || !leads(peer)) return;
   if (AllReady(region) && IsAccepted(region)) {
     Propose(MergeStep::kYield, region, region.merge().other, peer);
-  } else if (HasTargetMovedOn(region) || parts_.clock->Now() - since_ > **parts_.timeout) {
+  } else if (HasTargetMovedOn(region) || !CheckStores(region.meta(), peer).ok() ||
+             parts_.clock->Now() - since_ > **parts_.timeout) {
     Propose(MergeStep::kCancel, region, region.merge().other, peer);
   }
 }

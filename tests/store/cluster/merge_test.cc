@@ -241,6 +241,18 @@ TEST_F(MergeClusterTest, AStoreThatHasStalledKeepsItFromBeginningBeforePdKnows) 
   EXPECT_TRUE(RunUntilMerged(child_, kParent));
 }
 
+// Found by flotilla-sim: a new leader waited the whole timeout for the store of its predecessor.
+TEST_F(MergeClusterTest, AStoreThatStallsMeanwhileEndsItBeforeTheTimeout) {
+  Lead(child_, 1);
+  Lead(kParent, 1);
+  const uint64_t version = LeaderOf(child_)->region.version();
+  for (const char* stage : {"apply-0", "apply-1"}) cluster_.process(3).HoldStage(stage, true);
+  Merge(child_, kParent);
+  ASSERT_TRUE(cluster_.RunUntil([&] { return IsMerging(child_); }));
+  EXPECT_TRUE(cluster_.RunUntil([&] { return HasComeBack(child_, kParent, version + 1); },
+                                milliseconds(2800)));
+}
+
 TEST_F(MergeClusterTest, AReplicaThatDiesMeanwhileEndsItAndTheSourceServesAgain) {
   Lead(child_, 1);
   Lead(kParent, 2);
