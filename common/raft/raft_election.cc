@@ -85,7 +85,8 @@ void Raft::YieldPreVote(PeerId other, EntryId last) {
   // Granted, so that the other log is not older.
   if (last == log_.last() && other < id()) return;
   BecomeFollower(term_, PeerId(0));
-  // The other may hear nobody. Unless its request for a vote comes soon, our election follows.
+  // The other pre-candidate may be unable to receive messages. This node therefore campaigns again
+  // after half an election timeout, unless it grants a vote or hears from a leader first.
   election_elapsed_ticks_ = randomized_timeout_ticks_ - config_.election_timeout_ticks / 2;
 }
 

@@ -7,10 +7,9 @@
 //  3. asks the other stores whether their replicas are still in its term. If a majority is, no
 //     other leader was elected before R. The call also carries the last round's results.
 //
-// No Raft message is sent. Regions of raw keys take no part. Expired
-// locks that step 2 finds go to the LockResolver. It ends a transaction that is still undecided
-// only after the lock grace, unless a request is waiting for it: a client may be slow to commit and
-// send no heartbeats.
+// No Raft message is sent. Regions of raw keys take no part. Expired locks that step 2 finds go to
+// the LockResolver. It ends a transaction that is still undecided only after the lock grace, unless
+// a request is waiting for it: a client may be slow to commit and send no heartbeats.
 //
 // Thread: its own. SafeTs, SafeTsIn and OnCheck are thread-safe.
 #ifndef FLOTILLA_STORE_RESOLVE_RESOLVED_TIMESTAMPS_H_
