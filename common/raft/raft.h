@@ -72,6 +72,9 @@ class Raft {
   HardState hard_state() const { return {term_, vote_, log_.committed()}; }
   SoftState soft_state() const { return {leader(), role()}; }
   const ConfState& conf_state() const { return conf_; }
+  ElectionTimer election_timer() const {
+    return {election_elapsed_ticks_, randomized_timeout_ticks_};
+  }
   const LeaderRole* leader_role() const { return std::get_if<LeaderRole>(&role_); }
   bool CommittedInOwnTerm() const;
   uint64_t QuorumHeartbeatRound() const;

@@ -201,6 +201,7 @@ NodeStatus RawNode::Status() const {
   status.applied = raft_->log().applied();
   status.last_index = raft_->log().last_index();
   status.conf_state = raft_->conf_state();
+  status.election_timer = raft_->election_timer();
   status.lead_transferee = lead_transferee();
   const LeaderRole* leader = raft_->leader_role();
   if (leader == nullptr) return status;

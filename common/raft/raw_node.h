@@ -6,7 +6,6 @@
 #define FLOTILLA_COMMON_RAFT_RAW_NODE_H_
 
 #include <cstdint>
-#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -17,6 +16,7 @@
 #include "common/raft/conf_change.h"
 #include "common/raft/log_reader.h"
 #include "common/raft/message.h"
+#include "common/raft/node_status.h"
 #include "common/raft/ready.h"
 #include "common/raft/types.h"
 
@@ -105,30 +105,6 @@ struct Config {
 
   uint32_t max_silence_ticks() const { return 2 * election_timeout_ticks; }
   absl::Status Validate() const;
-};
-
-enum class ProgressState : uint8_t { kProbe, kReplicate, kSnapshot };
-
-// A leader's view of one peer.
-struct PeerProgress {
-  Index match;
-  Index next;
-  ProgressState state = ProgressState::kProbe;
-  bool recently_active = false;  // Since the last quorum check, one per election timeout.
-  bool is_learner = false;
-  Index pending_snapshot;  // Only in kSnapshot.
-  uint32_t inflight_messages = 0;
-};
-
-struct NodeStatus {
-  PeerId id;
-  HardState hard_state;
-  SoftState soft_state;
-  Index applied;
-  Index last_index;
-  ConfState conf_state;
-  PeerId lead_transferee;                   // 0: none.
-  std::map<PeerId, PeerProgress> progress;  // On leaders only.
 };
 
 class Raft;

@@ -34,10 +34,7 @@ std::string NodeNames(const std::vector<PeerId>& ids) {
 std::string NodeName(PeerId id) { return "n" + Decimal(id); }
 
 Node::Node(const raft::Config& config, raft::ConfState initial, Outputs outputs)
-    : config_(config),
-      outputs_(std::move(outputs)),
-      random_(config.random_seed),
-      conf_state_(std::move(initial)) {
+    : config_(config), outputs_(std::move(outputs)), conf_state_(std::move(initial)) {
   Restart();
 }
 
@@ -47,21 +44,16 @@ void Node::Restart() {
   raw_ = *std::move(raw);
   role_ = Role::kFollower;
   stopped_ = false;
-  DrawTimeout();
 }
 
 // --- Inputs -------------------------------------------------------------------------------------
 
 void Node::Tick() {
-  if (++elapsed_ticks_ >= timeout_ticks_ && raft::IsVoter(conf_state_, id())) elapsed_ticks_ = 0;
   raw_->Tick();
   HandleReadys();
 }
 
 void Node::Receive(const raft::Message& message) {
-  const bool from_leader = std::holds_alternative<raft::AppendRequest>(message.body) ||
-                           std::holds_alternative<raft::Heartbeat>(message.body);
-  if (from_leader && message.term >= raw_->term()) elapsed_ticks_ = 0;
   const uint64_t answered = votes_answered_;
   // Fails only for a response from a node that was removed.
   raw_->Step(message).IgnoreError();
@@ -150,8 +142,6 @@ void Node::Apply(const std::vector<raft::Entry>& entries) {
 
 void Node::OnRoleOrTermChanged(Role old_role, Term old_term) {
   const std::string term = Decimal(raw_->term());
-  // A pre-vote changes nothing, not even the timer.
-  if (role_ != Role::kPreCandidate) DrawTimeout();
   switch (role_) {
     case Role::kPreCandidate:
       return outputs_.narrate("started a pre-vote for term " + Decimal(raw_->term() + 1));
@@ -182,16 +172,8 @@ void Node::NarrateResponse(const raft::Message& response) {
     outputs_.narrate((vote->pre_vote ? "refused a pre-vote for " : "refused to vote for ") +
                      candidate);
   } else if (!vote->pre_vote) {
-    elapsed_ticks_ = 0;
     outputs_.narrate("voted for " + candidate + " in term " + Decimal(response.term));
   }
-}
-
-void Node::DrawTimeout() {
-  const uint32_t min = config_.election_timeout_ticks;
-  elapsed_ticks_ = 0;
-  timeout_ticks_ = min + static_cast<uint32_t>(random_.Uniform(min));
-  raw_->SetRandomizedElectionTimeout(timeout_ticks_);
 }
 
 // --- LogReader ----------------------------------------------------------------------------------

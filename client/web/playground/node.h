@@ -11,7 +11,6 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "common/env/random.h"
 #include "common/raft/log_reader.h"
 #include "common/raft/raw_node.h"
 
@@ -48,9 +47,6 @@ class Node final : private raft::LogReader {
   bool stopped() const { return stopped_; }
   const raft::RawNode& raw() const { return *raw_; }
   const std::vector<raft::Entry>& log() const { return log_; }
-  // The election timer. Leaders and learners do not act on it.
-  uint32_t elapsed_ticks() const { return elapsed_ticks_; }
-  uint32_t timeout_ticks() const { return timeout_ticks_; }
 
  private:
   raft::EntryId truncated() const override { return {}; }
@@ -65,11 +61,9 @@ class Node final : private raft::LogReader {
   void Apply(const std::vector<raft::Entry>& entries);
   void OnRoleOrTermChanged(raft::Role old_role, Term old_term);
   void NarrateResponse(const raft::Message& response);
-  void DrawTimeout();
 
   const raft::Config config_;
   const Outputs outputs_;
-  env::Random random_;
   // Durable.
   std::vector<raft::Entry> log_;
   raft::HardState hard_state_;
@@ -80,9 +74,6 @@ class Node final : private raft::LogReader {
   raft::Role role_ = raft::Role::kFollower;  // As of the last Ready.
   bool stopped_ = false;
   uint64_t votes_answered_ = 0;
-  // RawNode does not expose its election timer. The node sets the timeout and counts along.
-  uint32_t elapsed_ticks_ = 0;
-  uint32_t timeout_ticks_ = 0;
 };
 
 }  // namespace flotilla::playground

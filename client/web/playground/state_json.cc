@@ -39,8 +39,8 @@ void WriteNode(JsonWriter& json, const Node& node, uint64_t side) {
   json.Key("vote").Number(status.hard_state.vote.value());
   json.Key("commit").Number(status.hard_state.commit.value());
   json.Key("last").Number(status.last_index.value());
-  json.Key("elapsed_ms").Number(node.elapsed_ticks() * kTickMs);
-  json.Key("timeout_ms").Number(node.timeout_ticks() * kTickMs);
+  json.Key("elapsed_ms").Number(status.election_timer.elapsed_ticks * kTickMs);
+  json.Key("timeout_ms").Number(status.election_timer.timeout_ticks * kTickMs);
   WriteIds(json, "voters", status.conf_state.voters);
   WriteIds(json, "outgoing", status.conf_state.voters_outgoing);
   WriteIds(json, "learners", status.conf_state.learners);
