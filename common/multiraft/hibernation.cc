@@ -158,9 +158,23 @@ bool Hibernation::HasLostSession() const {
 std::optional<Hibernation::Awakening> Hibernation::Wake() {
   steady_ticks_ = 0;
   if (!hibernated_ && !offered_after_.has_value()) return std::nullopt;
+  if (hibernated_ && leads()) ReportSilences();
   const Awakening awakening = End();
   peer_.node->SendHeartbeats();
   return awakening;
+}
+
+// The last support counts as a follower's last response. A leader whose process was paused still
+// gets an election timeout to hear from it.
+void Hibernation::ReportSilences() {
+  const HostConfig& config = *peer_.env->config;
+  const env::Instant fresh_support = peer_.env->round.now + config.LeaseLength();
+  const env::Instant oldest = fresh_support - config.tick_interval * config.election_timeout_ticks;
+  for (const Bond& bond : bonds_) {
+    const env::Instant support = std::clamp(bond.session->support.load(), oldest, fresh_support);
+    peer_.node->ReportSilence(
+        bond.peer, static_cast<uint32_t>((fresh_support - support) / config.tick_interval));
+  }
 }
 
 void Hibernation::Stop() { End(); }

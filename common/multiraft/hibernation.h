@@ -109,6 +109,7 @@ class Hibernation {
   void MaybeBeginAsLeader();
   void Begin();
   void PlanNextOffer();
+  void ReportSilences();
   Awakening End();
 
   const PeerContext peer_;

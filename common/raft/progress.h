@@ -42,6 +42,7 @@ class Progress {
   void MarkInactive() { recently_active_ = false; }
   // Time since the peer's last message.
   uint32_t silent_ticks() const { return silent_ticks_; }
+  void set_silent_ticks(uint32_t ticks) { silent_ticks_ = ticks; }
   void Tick() { ++silent_ticks_; }
 
   // The newest round of heartbeats that the peer has answered.

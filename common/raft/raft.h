@@ -51,6 +51,7 @@ class Raft {
   void SendHeartbeats();
   void SendPostponed();
   void ReportUnreachable(PeerId peer);
+  void ReportSilence(PeerId peer, uint32_t ticks);
   void ReportSnapshot(PeerId peer, bool succeeded);
   void OnPersisted(const PersistToken& token);
   void OnApplied(Index index);

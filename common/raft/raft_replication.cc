@@ -250,6 +250,11 @@ void Raft::ReportUnreachable(PeerId peer) {
   }
 }
 
+void Raft::ReportSilence(PeerId peer, uint32_t ticks) {
+  if (!std::holds_alternative<LeaderRole>(role_)) return;
+  if (Progress* progress = AsLeader().tracker.Find(peer)) progress->set_silent_ticks(ticks);
+}
+
 void Raft::ReportSnapshot(PeerId peer, bool succeeded) {
   if (!std::holds_alternative<LeaderRole>(role_)) return;
   Progress* progress = AsLeader().tracker.Find(peer);

@@ -115,6 +115,7 @@ void RawNode::TellCommit() { raft_->TellCommit(); }
 void RawNode::SendHeartbeats() { raft_->SendHeartbeats(); }
 void RawNode::SendPostponed() { raft_->SendPostponed(); }
 void RawNode::ReportUnreachable(PeerId peer) { raft_->ReportUnreachable(peer); }
+void RawNode::ReportSilence(PeerId peer, uint32_t ticks) { raft_->ReportSilence(peer, ticks); }
 void RawNode::ReportSnapshot(PeerId peer, bool succeeded) {
   raft_->ReportSnapshot(peer, succeeded);
 }

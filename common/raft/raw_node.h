@@ -164,6 +164,8 @@ class RawNode {
   void SendPostponed();
   // The last messages to `peer` were probably lost.
   void ReportUnreachable(PeerId peer);
+  // For a leader that was not ticked for a while: `peer` was last heard so many ticks ago.
+  void ReportSilence(PeerId peer, uint32_t ticks);
   // A snapshot sent to `peer` arrived or failed.
   void ReportSnapshot(PeerId peer, bool succeeded);
 

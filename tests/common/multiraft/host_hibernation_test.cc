@@ -227,6 +227,21 @@ TEST_F(HostHibernationTest, TheLeaseEndsBeforeTheOthersElectALeader) {
   }
 }
 
+// Until then it takes writes that it cannot commit, and its clients do not look for another leader.
+TEST_F(HostHibernationTest, ALeaderThatIsCutOffStepsDownAsSoonAsWithoutHibernation) {
+  for (uint64_t seed = 1; seed <= 20; ++seed) {
+    Start(seed);
+    cluster_->world().RunFor(milliseconds(1000 + 37 * seed));
+    const int leader = cluster_->LeaderOf(1);
+    const auto has_stepped_down = [&] {
+      return !cluster_->store(leader).IsReadyLeader(RegionId(1));
+    };
+    cluster_->network().Isolate(StoreId(leader));
+    EXPECT_FALSE(cluster_->world().RunUntil(has_stepped_down, milliseconds(1500))) << seed;
+    EXPECT_TRUE(cluster_->world().RunUntil(has_stepped_down, milliseconds(600))) << seed;
+  }
+}
+
 // The sessions last all the while.
 TEST_F(HostHibernationTest, FollowersThatHaveWokenSupportNoLeaseAndKeepTheirLastPromise) {
   for (uint64_t seed = 1; seed <= 20; ++seed) {
