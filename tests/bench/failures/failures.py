@@ -238,7 +238,8 @@ def main() -> int:
     choice = parser.add_mutually_exclusive_group()
     choice.add_argument("--only", default="", metavar="REGEX", help="only the rows whose names match")
     choice.add_argument("--write-docs", action="store_true", help="put the table into the manual")
-    parser.add_argument("--jobs", type=int, default=os.cpu_count(), help="rows at a time; those with 3,000 regions run alone")
+    parser.add_argument("--jobs", type=int, default=max((os.cpu_count() or 1) // 2, 1),
+                        help="rows at a time; default: one for two cores. Those with 3,000 regions run alone")
     parser.add_argument("--logs", type=pathlib.Path, help="keep the logs of each row in this folder")
     options = parser.parse_args()
     chosen = [number for number, row in enumerate(ROWS) if re.search(options.only, row.name)]
@@ -256,7 +257,8 @@ def main() -> int:
                 lines.append(line)
                 misses += not is_met
     if options.write_docs:
-        head = f"Machine: {bench_docs.machine()}. One run, {options.jobs} rows at a time.\n"
+        rows = "one row" if options.jobs == 1 else f"{options.jobs} rows"
+        head = f"Machine: {bench_docs.machine()}. One run, {rows} at a time.\n"
         bench_docs.write_docs("failures", "\n".join([head, *lines]))
     return int(misses > 0)
 
