@@ -71,7 +71,7 @@ uint64_t HealthMonitor::RecentMaximum::Update(uint64_t value, size_t count) {
 // A link is compared with its own best time, because a distant zone is no fault.
 void HealthMonitor::Partner::AddRoundTrip(int64_t micros) {
   fastest_us = std::min(fastest_us, micros);
-  round_trips_us.push_back(micros);
+  round_trips_us.push_back(std::max(micros, std::exchange(support_wait_us, 0)));
   if (round_trips_us.size() > kRoundTrips) round_trips_us.pop_front();
   if (round_trips_us.size() <= kIgnoredRoundTrips + kPendingRoundTrips) return;
   delay_ms = DelayOfLast(kRoundTrips);
@@ -276,6 +276,7 @@ std::optional<net::Envelope> HealthMonitor::OnProbe(const net::Envelope& envelop
     return std::nullopt;
   if (probe.has_support_response()) {
     liveness_->OnResponse(from, probe.support_response(), now);
+    MeasureSupport(from, probe.support_response(), now);
     return std::nullopt;
   }
   Measure(from, probe, WholeMicros(now.time_since_epoch()));
@@ -298,6 +299,7 @@ void HealthMonitor::Measure(StoreId from, const liveness::v1::Probe& probe, int6
   if (std::exchange(partner.started_us, probe.started_us()) != probe.started_us()) {
     partner.lanes = {};
     partner.round_trips_us.clear();
+    partner.support_wait_us = 0;
     partner.delay_ms = partner.present_delay_ms = 0;
   }
   Lane& lane = partner.lanes[probe.is_beside_entries()];
@@ -318,6 +320,20 @@ void HealthMonitor::Measure(StoreId from, const liveness::v1::Probe& probe, int6
     // Entries would add the time of their queue, and the first echo may be for an earlier process.
     partner.AddRoundTrip(elapsed_us - std::clamp<int64_t>(probe.held_us(), 0, elapsed_us));
   }
+}
+
+// TCP repairs a loss when the next packet arrives. Probes and responses take turns on a connection,
+// so if one kind is repaired too soon to look late, the other waits all the longer.
+void HealthMonitor::MeasureSupport(StoreId from, const liveness::v1::SupportResponse& response,
+                                   env::Instant now) {
+  // A response without a lease names no request.
+  if (response.lease_ms() == 0) return;
+  MutexLock lock(mutex_);
+  const auto partner = partners_.find(from);
+  if (partner == partners_.end()) return;
+  int64_t& longest = partner->second.support_wait_us;
+  longest =
+      std::max(longest, WholeMicros(now - env::Instant(env::Duration(response.request_ns()))));
 }
 
 void HealthMonitor::OnPdAnswered() {

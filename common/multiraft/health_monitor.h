@@ -106,6 +106,8 @@ class HealthMonitor {
     uint64_t blocked_for = 0;
     std::deque<int64_t> round_trips_us;
     int64_t fastest_us = INT64_MAX;
+    // The longest wait for support since the last round trip was added.
+    int64_t support_wait_us = 0;
     // The first is of all these round trips, and the second of the last few.
     uint64_t delay_ms = 0;
     uint64_t present_delay_ms = 0;
@@ -125,6 +127,8 @@ class HealthMonitor {
   std::vector<net::Envelope> MakeProbes(env::Instant now) const
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void Measure(StoreId from, const liveness::v1::Probe& probe, int64_t now_us);
+  void MeasureSupport(StoreId from, const liveness::v1::SupportResponse& response,
+                      env::Instant now);
 
   const HostConfig* const config_;
   StoreLiveness* const liveness_;

@@ -33,9 +33,12 @@ class HealthMonitorTest : public ::testing::Test {
       for (; !on_the_way_.empty() && on_the_way_.begin()->first <= now_;
            on_the_way_.erase(on_the_way_.begin())) {
         const auto& [due, probe] = *on_the_way_.begin();
-        (probe.to_store == StoreId(1) ? one_ : two_).monitor.OnProbe(probe, due);
+        const auto response =
+            (probe.to_store == StoreId(1) ? one_ : two_).monitor.OnProbe(probe, due);
+        if (response.has_value()) on_the_way_.emplace(due + delay_ + response_delay_, *response);
       }
       for (Side* side : {&one_, &two_}) {
+        side->liveness.Tick(has_sessions_);
         Contacts contacts = side->contacts;
         side->readings.log.steps += side->disk_works && side->monitor.WantsSync();
         side->monitor.TakeContacts(contacts);
@@ -54,6 +57,8 @@ class HealthMonitorTest : public ::testing::Test {
   Side two_{2};
   env::Instant now_;
   env::Duration delay_ = std::chrono::milliseconds(150);
+  env::Duration response_delay_{};
+  bool has_sessions_ = false;
   bool blocks_entries_ = false;
   std::multimap<env::Instant, net::Envelope> on_the_way_;
 };
@@ -129,6 +134,20 @@ TEST_F(HealthMonitorTest, DistanceIsNoDelayButAChangeIs) {
   delay_ += std::chrono::milliseconds(100);
   Ticks(40);
   EXPECT_EQ(one_.monitor.Report().symptoms().delay_ms(), 200u);
+}
+
+// TCP repairs a loss when the next packet arrives, which may be too soon for a probe to be late.
+TEST_F(HealthMonitorTest, LossesShowThatDelayOnlyTheResponsesToRequestsForSupport) {
+  has_sessions_ = true;
+  Ticks(20);
+  for (int loss = 0; loss < 3; ++loss) {
+    EXPECT_EQ(one_.monitor.Report().symptoms().delay_ms(), 1u);
+    response_delay_ = std::chrono::milliseconds(180);
+    Ticks(static_cast<int>(one_.config.heartbeat_ticks));
+    response_delay_ = {};
+    Ticks(20);
+  }
+  EXPECT_EQ(one_.monitor.Report().symptoms().delay_ms(), 180u);
 }
 
 TEST_F(HealthMonitorTest, ALinkIsNotBlockedWhileAppendsAreAnswered) {
