@@ -7,6 +7,7 @@ Each build runs one PD member and three stores, with default options and 24 regi
 gets and puts. Pairs are BEFORE / AFTER. The exit code is 1 if AFTER raised an alarm, or kept less than 95 % of the rate.
 """
 import argparse
+import collections
 import concurrent.futures
 import contextlib
 import dataclasses
@@ -63,7 +64,7 @@ class Side:
     rates: list[float] = dataclasses.field(default_factory=list)
     cpu_us: list[float] = dataclasses.field(default_factory=list)
     moves: int = 0
-    alarms: float = 0
+    alarms: collections.Counter[str] = dataclasses.field(default_factory=collections.Counter)
 
 
 @contextlib.contextmanager
@@ -107,6 +108,20 @@ def leaders_of(cluster: Cluster) -> dict[int, int]:
     return {region["id"]: region["leader_store"] for region in cluster.cli("region", "list")["regions"]}
 
 
+def alarms_of(cluster: Cluster, answer: dict[str, int]) -> collections.Counter[str]:
+    counts = {
+        # An outlier would still be on probation, which is a finding too.
+        "findings": cluster.pds[0].metric("flotilla_pd_health_findings"),
+        "resignations": sum(store.metric("flotilla_raft_resignations_total") for store in cluster.stores),
+        "forwarded bytes": sum(server.metric("flotilla_rpc_forwarded_bytes_total") for server in cluster.servers.values()),
+        "undetermined": answer["undetermined"], "errors": answer["errors"]}
+    return collections.Counter({kind: int(count) for kind, count in counts.items() if count})
+
+
+def describe(alarms: collections.Counter[str]) -> str:
+    return ", ".join(f"{kind}: {count}" for kind, count in alarms.items()) or "0"
+
+
 def measure(side: Side, hardship: Hardship, seconds: int) -> None:
     cluster = side.cluster
     pids = [server.pid for server in cluster.servers.values()]
@@ -114,11 +129,7 @@ def measure(side: Side, hardship: Hardship, seconds: int) -> None:
     with repeating(hardship.tasks, cluster):
         answer = run_client(cluster.command("--json", "bench", "--keys", KEYS, "--no-load", "--keep", "--workload", "mixed",
                                             "--concurrency", hardship.in_flight, "--duration", f"{seconds}s"))
-    # An outlier would still be on probation, which is a finding too.
-    side.alarms = max(side.alarms, cluster.pds[0].metric("flotilla_pd_health_findings") +
-                      sum(store.metric("flotilla_raft_resignations_total") for store in cluster.stores) +
-                      sum(server.metric("flotilla_rpc_forwarded_bytes_total") > 0 for server in cluster.servers.values()) +
-                      answer["undetermined"] + answer["errors"])
+    side.alarms |= alarms_of(cluster, answer)
     wait_until_quiet(pids, 0.2)
     side.rates.append(answer["per_second"])
     side.cpu_us.append(1e6 * usage_of(pids).since(used).cpu_seconds / answer["operations"])
@@ -135,7 +146,7 @@ def compare(hardship: Hardship, options: argparse.Namespace) -> bool:
     median = statistics.median
     print(f"| {hardship.title} | {median(before.rates):,.0f} / {median(after.rates):,.0f} | **{median(ratios):.2f}**"
           f" | {min(ratios):.2f} to {max(ratios):.2f} | {median(before.cpu_us):.1f} / {median(after.cpu_us):.1f}"
-          f" | {before.moves} / {after.moves} | {after.alarms:.0f} |", flush=True)
+          f" | {before.moves} / {after.moves} | {describe(before.alarms)} / {describe(after.alarms)} |", flush=True)
     return median(ratios) >= LEAST_RATIO and not after.alarms
 
 
