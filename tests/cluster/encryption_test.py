@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import http.server
 import json
+import os
 import pathlib
 import random
 import secrets
@@ -79,11 +80,12 @@ class Scene(harness.Cluster):
 
     def contents(self) -> dict[pathlib.Path, bytes]:
         found = {}
-        for path in self.data.rglob("*"):
+        # Unlike rglob, os.walk passes over a folder that a server has just removed.
+        for path in (pathlib.Path(folder, name) for folder, _, names in os.walk(self.data) for name in names):
             try:
                 if path.name != "RESERVE":
                     found[path.relative_to(self.data)] = path.read_bytes()
-            except (FileNotFoundError, IsADirectoryError):
+            except FileNotFoundError:
                 continue
         return found
 
