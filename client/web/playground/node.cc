@@ -34,7 +34,10 @@ std::string NodeNames(const std::vector<PeerId>& ids) {
 std::string NodeName(PeerId id) { return "n" + Decimal(id); }
 
 Node::Node(const raft::Config& config, raft::ConfState initial, Outputs outputs)
-    : config_(config), outputs_(std::move(outputs)), conf_state_(std::move(initial)) {
+    : config_(config),
+      outputs_(std::move(outputs)),
+      random_(config.random_seed),
+      conf_state_(std::move(initial)) {
   Restart();
 }
 
@@ -44,6 +47,7 @@ void Node::Restart() {
   raw_ = *std::move(raw);
   role_ = Role::kFollower;
   stopped_ = false;
+  DrawTimeout();
 }
 
 // --- Inputs -------------------------------------------------------------------------------------
@@ -142,6 +146,9 @@ void Node::Apply(const std::vector<raft::Entry>& entries) {
 
 void Node::OnRoleOrTermChanged(Role old_role, Term old_term) {
   const std::string term = Decimal(raw_->term());
+  // A pre-vote keeps the timeout, and so does a pre-candidate that has yielded.
+  if (role_ != Role::kPreCandidate && raw_->Status().election_timer.elapsed_ticks == 0)
+    DrawTimeout();
   switch (role_) {
     case Role::kPreCandidate:
       return outputs_.narrate("started a pre-vote for term " + Decimal(raw_->term() + 1));
@@ -174,6 +181,12 @@ void Node::NarrateResponse(const raft::Message& response) {
   } else if (!vote->pre_vote) {
     outputs_.narrate("voted for " + candidate + " in term " + Decimal(response.term));
   }
+}
+
+// Guides and shared links replay a seed, so they must not depend on how Raft draws its numbers.
+void Node::DrawTimeout() {
+  const uint32_t min = config_.election_timeout_ticks;
+  raw_->SetRandomizedElectionTimeout(min + static_cast<uint32_t>(random_.Uniform(min)));
 }
 
 // --- LogReader ----------------------------------------------------------------------------------

@@ -11,6 +11,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "common/env/random.h"
 #include "common/raft/log_reader.h"
 #include "common/raft/raw_node.h"
 
@@ -61,9 +62,11 @@ class Node final : private raft::LogReader {
   void Apply(const std::vector<raft::Entry>& entries);
   void OnRoleOrTermChanged(raft::Role old_role, Term old_term);
   void NarrateResponse(const raft::Message& response);
+  void DrawTimeout();
 
   const raft::Config config_;
   const Outputs outputs_;
+  env::Random random_;
   // Durable.
   std::vector<raft::Entry> log_;
   raft::HardState hard_state_;
