@@ -14,6 +14,7 @@
 #include "absl/status/status.h"
 #include "common/raft/conf_change.h"
 #include "common/raft/membership.h"
+#include "common/raft/node_status.h"
 #include "common/raft/raft_log.h"
 #include "common/raft/raw_node.h"
 #include "common/raft/role.h"
