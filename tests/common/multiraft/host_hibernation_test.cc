@@ -268,12 +268,18 @@ TEST_F(HostHibernationTest, AnAgreementThatItsDepartureHasOvertakenDoesNotCount)
   });
   WakeFollower(leader % 3 + 1);
   ASSERT_TRUE(cluster_->world().RunUntil([&] { return agreements.size() == 2; }, seconds(5)));
-  Lose([store = StoreId(leader)](const net::Envelope& envelope) {
+  bool has_withdrawn = false;
+  bool offers_again = false;
+  Lose([&, store = StoreId(leader)](const net::Envelope& envelope) {
+    if (envelope.from_store == store &&
+        std::holds_alternative<raft::Heartbeat>(envelope.message.body)) {
+      has_withdrawn |= envelope.session_epoch == 0;
+      offers_again = has_withdrawn && envelope.session_epoch != 0;
+    }
     return !net::IsProbe(envelope) && (envelope.from_store == store || envelope.to_store == store);
   });
   for (const int follower : {leader % 3 + 1, (leader + 1) % 3 + 1}) WakeFollower(follower);
-  // By then the leader has seen the departures, and offers again.
-  cluster_->world().RunFor(milliseconds(1000));
+  ASSERT_TRUE(cluster_->world().RunUntil([&] { return offers_again; }, seconds(2)));
   for (const net::Envelope& agreement : agreements) cluster_->store(leader).host().Step(agreement);
   EXPECT_FALSE(HasLeaseBesideSuccessor(leader));
 }
