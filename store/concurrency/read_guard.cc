@@ -86,6 +86,7 @@ void ReadGuard::Sync(pdclient::Callback<txn::Timestamp> done) {
 txn::Timestamp ReadGuard::Lock(RegionId region_id, MemoryLock& lock, Commit commit) {
   Shard& shard = shards_[ShardOf(region_id)];
   MutexLock guard(shard.mutex);
+  lock.region_id = region_id;
   for (const std::string& key : lock.keys) shard.locks.emplace(key, &lock);
   if (lock.range.has_value()) shard.range_locks.push_back(&lock);
   const txn::Timestamp max_ts = max_ts_.load();
@@ -172,6 +173,16 @@ txn::Timestamp ReadGuard::OldestStartIn(RegionId region_id, const KeyRange& rang
     if (lock->range->Overlaps(range)) oldest = std::min(oldest, lock->start_ts);
   }
   return oldest;
+}
+
+std::vector<RegionId> ReadGuard::LockedRegions() const {
+  std::vector<RegionId> regions;
+  for (const Shard& shard : shards_) {
+    MutexLock guard(shard.mutex);
+    for (const auto& [key, lock] : shard.locks) regions.push_back(lock->region_id);
+    for (const MemoryLock* const lock : shard.range_locks) regions.push_back(lock->region_id);
+  }
+  return regions;
 }
 
 }  // namespace flotilla::store

@@ -63,6 +63,8 @@ class ReadGuard {
     std::vector<Reader> readers;
     // Instead of keys.
     std::optional<KeyRange> range = {};
+    // Lock sets it.
+    RegionId region_id = {};
 
     bool is_held() const { return !keys.empty() || range.has_value(); }
   };
@@ -97,6 +99,8 @@ class ReadGuard {
   bool has_readers() const { return readers_.load() != 0; }
   // Returns the oldest start timestamp of the range's memory locks; the maximum if it has none.
   txn::Timestamp OldestStartIn(RegionId region_id, const KeyRange& range) const;
+  // The regions that have memory locks. One may be named several times.
+  std::vector<RegionId> LockedRegions() const;
 
  private:
   // The memory locks of some regions.

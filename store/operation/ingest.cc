@@ -37,7 +37,7 @@ absl::StatusOr<IngestCommand> DecodeIngest(std::string_view body) {
 
 absl::Status IngestTables(engine::KvEngine& engine, const IngestCommand& command, uint64_t index,
                           PublishedPeer& peer) {
-  peer.applying.store(index);
+  peer.BeginApplying(index);
   peer.gaps.OnUnknownWrites(index);
   peer.recent.OnUnknownWrites(index);
   return engine.IngestTables(command.tables);

@@ -212,11 +212,12 @@ Index RegionPeer::FlushedApplied() const {
 
 void RegionPeer::OnRoleChange(const raft::SoftState& state, Term term) {
   const bool led = leads();
-  if (state.role != role_ || term != term_) published_->ready_term = 0;
+  const bool is_new_term = term != term_;
+  if (state.role != role_ || is_new_term) published_->ready_term = 0;
   role_ = state.role;
   term_ = term;
   published_->ShowLeader(state.leader, term, leads());
-  if (leads() != led) env_.index->NoteChange(self_.region_id);
+  if (leads() != led || is_new_term) env_.index->NoteChange(self_.region_id);
   if (state.leader != PeerId()) SawLeader(env_.clock->Now());
   if (leads() != led) followers_.Clear();
   inspection_.is_needed = true;

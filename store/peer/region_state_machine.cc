@@ -193,7 +193,7 @@ multiraft::CommandResult RegionStateMachine::ApplyConfChange(multiraft::ApplyCon
 
 void RegionStateMachine::PersistApplied(multiraft::ApplyContext& context, raft::EntryId applied) {
   if (removed_ || !region_.has_value()) return;
-  published_->applying.store(applied.index.value());
+  published_->BeginApplying(applied.index.value());
   PutApplied(context.batch(), self_.region_id, applied);
 }
 
@@ -210,7 +210,7 @@ multiraft::CommandResult RegionStateMachine::InstallSnapshot(const raft::Snapsho
   CHECK_OK(state.status());
   CHECK(state->has_value()) << "region " << self_.region_id << " was installed without a state";
   region_.emplace(*std::move(meta), std::move((*state)->merge));
-  published_->applying.store(snapshot.meta.index.value());
+  published_->BeginApplying(snapshot.meta.index.value());
   published_->expiry.swept_ms = 0;  // Nothing is known of these keys.
   published_->Publish(region_->served_version());
   result.effect = std::make_unique<SnapshotInstalledEffect>(*region_, snapshot.meta.index);

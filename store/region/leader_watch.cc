@@ -7,14 +7,12 @@ namespace flotilla::store {
 
 // A follower's mark stays set until it leads, so that its writes cost nothing here.
 void LeaderWatch::PassOnWrites() {
-  std::vector<RegionId> written = index_->changes().TakeWrites();
-  std::erase_if(written, [this](RegionId region_id) {
+  index_->changes().PassOnWrites([this](RegionId region_id) {
     const RegionViewPtr view = index_->Find(region_id);
-    if (view == nullptr || !view->IsLedHere()) return true;
+    if (view == nullptr || !view->IsLedHere()) return false;
     view->peer->traffic.mark.Clear();
-    return false;
+    return true;
   });
-  index_->changes().PassOnWrites(written);
 }
 
 std::vector<LeaderWatch::Change> LeaderWatch::Take() {

@@ -39,17 +39,19 @@ void RegionChanges::NoteChange(RegionId region_id) {
   }
 }
 
-void RegionChanges::NoteWrite(RegionId region_id) {
+void RegionChanges::NoteWrite(RegionId region_id, std::atomic<bool>& is_noted) {
   MutexLock lock(mutex_);
-  written_.push_back(region_id);
+  if (!is_noted.exchange(true)) written_.push_back(region_id);
 }
 
-std::vector<RegionId> RegionChanges::TakeWrites() {
-  MutexLock lock(mutex_);
-  return std::exchange(written_, {});
-}
-
-void RegionChanges::PassOnWrites(const std::vector<RegionId>& regions) {
+void RegionChanges::PassOnWrites(absl::FunctionRef<bool(RegionId)> wanted) {
+  MutexLock passing(passing_mutex_);
+  std::vector<RegionId> regions;
+  {
+    MutexLock lock(mutex_);
+    regions.swap(written_);
+  }
+  std::erase_if(regions, [wanted](RegionId region_id) { return !wanted(region_id); });
   MutexLock lock(mutex_);
   for (const std::weak_ptr<List>& weak : lists_) {
     const std::shared_ptr<List> list = weak.lock();

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "absl/container/flat_hash_set.h"
+#include "absl/functional/function_ref.h"
 #include "common/base/ids.h"
 #include "common/base/mutex.h"
 
@@ -34,16 +35,20 @@ class RegionChanges {
   void Add(List& list, RegionId region_id);
   void AddAll(List& list);
 
-  // The region has come or gone, or has another view or leader.
+  // The region has come or gone, or has another view, leader or term.
   void NoteChange(RegionId region_id);
-  // Its data or its size have changed. These notes wait until a watch passes them on.
-  void NoteWrite(RegionId region_id);
-  std::vector<RegionId> TakeWrites();
-  void PassOnWrites(const std::vector<RegionId>& regions);
+  // Its data or its size have changed. These notes wait until a watch passes them on. `is_noted` is
+  // set together with the note, so that whoever finds it set can rely on the note.
+  void NoteWrite(RegionId region_id, std::atomic<bool>& is_noted);
+  // Passes on the writes to the regions that are `wanted`. When it returns, that has happened to
+  // all earlier notes, also to those that another thread had taken.
+  void PassOnWrites(absl::FunctionRef<bool(RegionId)> wanted);
 
  private:
   static void AddLocked(List& list, RegionId region_id);
 
+  // It is taken before the index's locks, and `mutex_` after them.
+  Mutex passing_mutex_;
   Mutex mutex_;
   std::vector<std::weak_ptr<List>> lists_ ABSL_GUARDED_BY(mutex_);
   std::vector<RegionId> written_ ABSL_GUARDED_BY(mutex_);
@@ -59,8 +64,8 @@ class WriteMark {
     Clear();
   }
   void Set() {
-    if (!is_set_.load() && !is_set_.exchange(true)) [[unlikely]]
-      changes_.load()->NoteWrite(region_id_);
+    if (!is_set_.load()) [[unlikely]]
+      changes_.load()->NoteWrite(region_id_, is_set_);
   }
   // REQUIRES: it is attached.
   void Clear() { is_set_ = false; }

@@ -35,7 +35,7 @@ namespace flotilla::store {
 struct PeerTraffic {
   std::atomic<uint64_t> bytes_written{0};
   std::atomic<uint64_t> keys_written{0};
-  // It is set after writes, and after a change of the region's size.
+  // It is set with each entry, and after a change of the region's size or served version.
   WriteMark mark;
   // The part of those two that came as tables, into ranges that had no keys.
   std::atomic<uint64_t> bytes_ingested{0};
@@ -154,16 +154,18 @@ struct PublishedPeer {
     committed = now_committed.value();
     applied = now_applied.value();
   }
-  // The data are about to become incomplete, or another region's.
-  void Unpublish() {
-    applied_version.store(kNoVersion);
-    generation.fetch_add(1);
+  void BeginApplying(uint64_t index) {
+    applying.store(index);
+    traffic.mark.Set();
   }
+  // The data are about to become incomplete, or another region's.
+  void Unpublish() { Publish(kNoVersion); }
   // The data are those of the region at `version` (Region::served_version). Called before that can
   // be seen in the engine, or after they are complete again.
   void Publish(uint64_t version) {
     applied_version.store(version);
     generation.fetch_add(1);
+    traffic.mark.Set();
   }
 };
 

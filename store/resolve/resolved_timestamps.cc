@@ -1,6 +1,7 @@
 #include "store/resolve/resolved_timestamps.h"
 
 #include <algorithm>
+#include <span>
 #include <tuple>
 #include <utility>
 
@@ -22,9 +23,9 @@ constexpr size_t kMaxPessimisticKeys = 4096;
 // Rounds take at most this share of the time.
 constexpr int kRoundsShare = 10;
 
-bool IsMajority(const std::vector<PeerId>& voters, const std::set<PeerId>& confirmed) {
-  const auto count =
-      std::ranges::count_if(voters, [&](PeerId id) { return confirmed.contains(id); });
+bool IsMajority(const std::vector<PeerId>& voters, std::span<const PeerId> confirmed) {
+  const auto count = std::ranges::count_if(
+      voters, [&](PeerId id) { return std::ranges::count(confirmed, id) > 0; });
   return voters.empty() || 2 * static_cast<size_t>(count) > voters.size();
 }
 
@@ -83,6 +84,9 @@ struct ResolvedTimestamps::LockCensus {
 ResolvedTimestamps::ResolvedTimestamps(const Parts& parts)
     : parts_(parts),
       next_round_(parts.clock->Now() + kInterval),
+      quiet_regions_(parts.metrics->AddGauge(
+          "flotilla_txn_quiet_regions",
+          "Regions led here that have neither locks nor new entries, and share a safe timestamp")),
       locks_(parts.metrics->AddGauge("flotilla_txn_locks", "Locks in the regions led here")),
       oldest_lock_seconds_(parts.metrics->AddGauge(
           "flotilla_txn_oldest_lock_age_seconds",
@@ -90,16 +94,6 @@ ResolvedTimestamps::ResolvedTimestamps(const Parts& parts)
       lag_seconds_(parts.metrics->AddGauge("flotilla_txn_safe_ts_lag_seconds",
                                            "Age of the lowest safe timestamp of the regions led "
                                            "here, up to which stale reads work")) {}
-
-txn::Timestamp ResolvedTimestamps::SafeTs(const RegionView& view) const {
-  MutexLock lock(mutex_);
-  const auto at = replicas_.find(view.region.id());
-  if (at == replicas_.end()) return 0;
-  const Replica& replica = at->second;
-  if (replica.peer_id != view.self.id() || replica.version != view.region.version()) return 0;
-  const bool has_caught_up = replica.ahead.index <= view.peer->applied.load();
-  return std::max(replica.reached.safe_ts, has_caught_up ? replica.ahead.safe_ts : 0);
-}
 
 txn::Timestamp ResolvedTimestamps::SafeTsIn(const KeyRange& range) const {
   txn::Timestamp min = txn::kMaxTimestamp;
@@ -109,47 +103,27 @@ txn::Timestamp ResolvedTimestamps::SafeTsIn(const KeyRange& range) const {
   return min == txn::kMaxTimestamp ? 0 : min;
 }
 
-ResolvedTimestamps::Replica& ResolvedTimestamps::ReplicaOf(const RegionView& view) {
-  Replica& replica = replicas_[view.region.id()];
-  if (replica.peer_id != view.self.id() || replica.version != view.region.version()) {
-    replica = {view.self.id(), view.region.version(), {}, {}, 0};
-  }
-  return replica;
-}
-
 void ResolvedTimestamps::OnCheck(const CheckLeadersRequest& request, CheckLeadersResponse* response,
                                  rpc::Done done) {
   if (request.cluster_id() != parts_.cluster_id.value() ||
       request.to_store_id() != parts_.store_id.value()) {
     return std::move(done)(absl::InvalidArgumentError("the request is for another store"));
   }
-  for (const CheckLeadersRequest::Leader& leader : request.leaders()) {
-    const RegionViewPtr view = parts_.index->Find(RegionId(leader.region_id()));
-    // A peer publishes a new term before it votes in it.
-    if (view == nullptr || view->peer->term.load() != leader.term()) {
-      response->add_unconfirmed(leader.region_id());
-    }
-    if (view == nullptr || view->region.version() != leader.version()) continue;
-    MutexLock lock(mutex_);
-    Replica& replica = ReplicaOf(*view);
-    // A replica that lags keeps its mark until it gets there.
-    if (replica.ahead.index > view->peer->applied.load()) continue;
-    if (replica.ahead.safe_ts > replica.reached.safe_ts) replica.reached = replica.ahead;
-    replica.ahead = {leader.safe_ts(), leader.applied_index()};
-  }
+  checks_.Answer(request, *response);
   std::move(done)(absl::OkStatus());
 }
 
-std::vector<RegionViewPtr> ResolvedTimestamps::LedRegions() const {
-  std::vector<RegionViewPtr> views;
-  for (const KeyRange& range : parts_.codec->TxnSpace()) {
-    for (RegionViewPtr& view : parts_.index->Overlapping(range)) {
-      if (view->IsLedHere() && (views.empty() || views.back()->region.id() != view->region.id())) {
-        views.push_back(std::move(view));
-      }
+void ResolvedTimestamps::FollowChanges() {
+  absl::erase_if(candidates_, [](const auto& entry) { return entry.second.has_become_quiet; });
+  for (LeaderWatch::Change& change : watch_.Take()) {
+    if (change.view != nullptr && quiet_.HasUnchanged(change.view)) continue;
+    quiet_.Remove(change.region_id);
+    if (change.view == nullptr || !parts_.codec->MayHoldTxnKeys(change.view->region.range())) {
+      candidates_.erase(change.region_id);
+    } else if (Candidate& known = candidates_[change.region_id]; known.view != change.view) {
+      known = {std::move(change.view)};
     }
   }
-  return views;
 }
 
 bool ResolvedTimestamps::RunOnce() {
@@ -159,16 +133,12 @@ bool ResolvedTimestamps::RunOnce() {
   if (parts_.clock->Now() < next_round_) return false;
   next_round_ = parts_.clock->Now() + kInterval;
   parts_.readers->EndWindow();
-  {
-    MutexLock lock(mutex_);
-    absl::erase_if(replicas_, [this](const auto& entry) {
-      return parts_.index->Find(entry.first) == nullptr;
-    });
-  }
+  checks_.Tidy();
   if (awaits_timestamp_) return false;
-  if (LedRegions().empty()) {
-    candidates_.clear();
-    for (metrics::Gauge* gauge : {&locks_, &oldest_lock_seconds_, &lag_seconds_}) gauge->Set(0);
+  FollowChanges();
+  if (candidates_.empty() && quiet_.size() == 0) {
+    for (metrics::Gauge* gauge : {&quiet_regions_, &locks_, &oldest_lock_seconds_, &lag_seconds_})
+      gauge->Set(0);
     return false;
   }
   awaits_timestamp_ = true;
@@ -184,23 +154,33 @@ bool ResolvedTimestamps::RunOnce() {
 void ResolvedTimestamps::BeginRound(txn::Timestamp now) {
   const env::Instant begun = parts_.clock->Now();
   ++round_;
-  candidates_.clear();
+  quiet_.BeginRound(now);
+  for (const RegionId region_id : parts_.guard->LockedRegions()) quiet_.Disturb(region_id);
+  FollowChanges();
   LockCensus census{.now = now,
                     .txn_safe_point = parts_.safe_points->txn(),
                     .lock_grace_ms = parts_.safe_points->lock_grace_ms(),
                     .awaited = parts_.awaited()};
-  txn::Timestamp min = now;
-  for (const RegionViewPtr& view : LedRegions()) {
-    std::optional<Candidate> candidate = Examine(view, census);
-    if (!candidate.has_value()) continue;
-    if (const txn::Timestamp safe_ts = SafeTs(*view); safe_ts != 0) min = std::min(min, safe_ts);
-    MaybePublish(*candidate);
-    candidates_.emplace(view->region.id(), *std::move(candidate));
+  const bool may_be_quiet = parts_.cluster_version->Get() >= kNewestClusterVersion;
+  txn::Timestamp min = quiet_.size() == 0 ? now : quiet_.safe_ts();
+  Requests requests;
+  for (auto& [region_id, candidate] : candidates_) {
+    if (!Examine(candidate, census)) continue;
+    if (const txn::Timestamp safe_ts = SafeTs(*candidate.view); safe_ts != 0)
+      min = std::min(min, safe_ts);
+    const bool is_unlocked =
+        candidate.safe_ts == now && candidate.unlocked_at == candidate.state.index;
+    candidate.has_become_quiet =
+        may_be_quiet && is_unlocked && quiet_.TryAdd(candidate.view, candidate.state);
+    Confirm(candidate, PeerId(candidate.view->self.id()));
+    AddTo(requests, candidate);
   }
+  quiet_regions_.Set(static_cast<double>(quiet_.size()));
   locks_.Set(static_cast<double>(census.locks));
   oldest_lock_seconds_.Set(SecondsBetween(census.oldest, now));
   lag_seconds_.Set(SecondsBetween(min, now));
-  AskFollowers();
+  quiet_.Ask(requests);
+  Send(std::move(requests));
   // Those that will certainly be ended go first; the others are checked again in every round.
   std::stable_partition(
       census.expired.begin(), census.expired.end(),
@@ -209,62 +189,55 @@ void ResolvedTimestamps::BeginRound(txn::Timestamp now) {
   next_round_ = std::max(next_round_, begun + (parts_.clock->Now() - begun) * kRoundsShare);
 }
 
-std::optional<ResolvedTimestamps::Candidate> ResolvedTimestamps::Examine(const RegionViewPtr& view,
-                                                                         LockCensus& census) {
-  const PublishedPeer& peer = *view->peer;
-  const uint64_t generation = peer.generation.load();
-  const uint64_t term = peer.ready_term.load();
-  if (term == 0 || peer.applied_version.load() != view->region.version()) return std::nullopt;
+bool ResolvedTimestamps::Examine(Candidate& candidate, LockCensus& census) {
+  const RegionView& view = *candidate.view;
+  const PublishedPeer& peer = *view.peer;
+  candidate.safe_ts = 0;
+  candidate.confirmed.clear();
+  const LeaderState first = LeaderState::Of(peer);
+  if (first.term == 0 || peer.applied_version.load() != view.region.version()) return false;
   // Memory locks first: one that is gone by now is in the engine.
-  txn::Timestamp oldest = parts_.guard->OldestStartIn(view->region.id(), view->region.range());
+  txn::Timestamp oldest = parts_.guard->OldestStartIn(view.region.id(), view.region.range());
   const uint64_t visible = peer.applied.load();
-  bool may_have_locks = true;
-  {
-    MutexLock lock(mutex_);
-    may_have_locks = visible == 0 || ReplicaOf(*view).unlocked_at != peer.applying.load();
-  }
-  if (may_have_locks) {
+  if (visible == 0 || candidate.unlocked_at != peer.applying.load()) {
     const uint64_t before = census.locks;
     const absl::Status status =
-        txn::VisitLocks(*parts_.engine, view->region.range(), [&](kvrpcpb::LockInfo& lock) {
+        txn::VisitLocks(*parts_.engine, view.region.range(), [&](kvrpcpb::LockInfo& lock) {
           if (lock.lock_type() != kvrpcpb::PessimisticLock) {
             oldest = std::min(oldest, lock.lock_version());
           }
-          census.Add(*view, lock);
+          census.Add(view, lock);
           return true;
         });
     if (!status.ok()) {
-      LOG_WARN("region {}: cannot read its locks: {}", view->region.id(), status.ToString());
-      return std::nullopt;
+      LOG_WARN("region {}: cannot read its locks: {}", view.region.id(), status.ToString());
+      return false;
     }
-    MutexLock lock(mutex_);
-    if (census.locks == before) ReplicaOf(*view).unlocked_at = visible;
+    if (census.locks == before) candidate.unlocked_at = visible;
   }
-  const Mark mark{std::min(census.now, std::max<txn::Timestamp>(oldest, 1) - 1),
-                  peer.applying.load()};
-  if (peer.generation.load() != generation || peer.ready_term.load() != term) return std::nullopt;
-  return Candidate{view, term, mark, {PeerId(view->self.id())}};
+  candidate.state = LeaderState::Of(peer);
+  if (candidate.state.generation != first.generation || candidate.state.term != first.term)
+    return false;
+  candidate.safe_ts = std::min(census.now, std::max<txn::Timestamp>(oldest, 1) - 1);
+  return true;
 }
 
-void ResolvedTimestamps::AskFollowers() {
-  std::map<StoreId, CheckLeadersRequest> requests;
-  for (const auto& [region_id, candidate] : candidates_) {
-    CheckLeadersRequest::Leader leader;
-    leader.set_region_id(region_id.value());
-    leader.set_term(candidate.term);
-    {
-      MutexLock lock(mutex_);
-      const Replica& replica = ReplicaOf(*candidate.view);
-      leader.set_version(replica.version);
-      leader.set_applied_index(replica.reached.index);
-      leader.set_safe_ts(replica.reached.safe_ts);
-    }
-    for (const metapb::Peer& peer : candidate.view->region.meta().peers()) {
-      if (peer.id() != candidate.view->self.id()) {
-        *requests[StoreId(peer.store_id())].add_leaders() = leader;
-      }
-    }
+void ResolvedTimestamps::AddTo(Requests& requests, const Candidate& candidate) const {
+  const RegionView& view = *candidate.view;
+  const SafeMark reached = marks_.Reached(view);
+  for (const metapb::Peer& peer : view.region.meta().peers()) {
+    if (peer.id() == view.self.id()) continue;
+    CheckLeadersRequest::Leader& leader = *requests[StoreId(peer.store_id())].add_leaders();
+    leader.set_region_id(view.region.id().value());
+    leader.set_term(candidate.state.term);
+    leader.set_version(view.region.version());
+    leader.set_applied_index(reached.index);
+    leader.set_safe_ts(reached.safe_ts);
+    leader.set_is_quiet(candidate.has_become_quiet);
   }
+}
+
+void ResolvedTimestamps::Send(Requests requests) {
   for (auto& [store_id, request] : requests) {
     request.set_cluster_id(parts_.cluster_id.value());
     std::vector<RegionId> asked;
@@ -273,9 +246,10 @@ void ResolvedTimestamps::AskFollowers() {
         store_id, "flotilla.txn.v1.TxnPeers/CheckLeaders", std::move(request), kInterval,
         [this, from = store_id, round = round_,
          asked = std::move(asked)](absl::StatusOr<CheckLeadersResponse> response) {
-          if (!response.ok()) return;
-          inbox_.PushCompletion([this, from, round, asked, response = *std::move(response)] {
-            if (round == round_) OnConfirmed(from, asked, response);
+          inbox_.PushCompletion([this, from, round, asked, response = std::move(response)] {
+            if (round != round_) return;
+            if (response.ok()) OnConfirmed(from, asked, *response);
+            quiet_.OnAnswer(from, response.ok() ? &*response : nullptr);
           });
         });
   }
@@ -287,25 +261,21 @@ void ResolvedTimestamps::OnConfirmed(StoreId store_id, const std::vector<RegionI
                                        response.unconfirmed().end());
   for (const RegionId region_id : asked) {
     const auto found = candidates_.find(region_id);
-    if (found == candidates_.end()) continue;
+    if (found == candidates_.end() || unconfirmed.contains(region_id.value())) continue;
     Candidate& candidate = found->second;
-    const metapb::Peer* const peer = candidate.view->region.FindPeerOn(store_id);
-    if (peer == nullptr || unconfirmed.contains(region_id.value())) continue;
-    candidate.confirmed.insert(PeerId(peer->id()));
-    MaybePublish(candidate);
+    if (candidate.safe_ts == 0) continue;
+    if (const metapb::Peer* const peer = candidate.view->region.FindPeerOn(store_id))
+      Confirm(candidate, PeerId(peer->id()));
   }
 }
 
-void ResolvedTimestamps::MaybePublish(Candidate& candidate) {
+void ResolvedTimestamps::Confirm(Candidate& candidate, PeerId peer) {
+  candidate.confirmed.push_back(peer);
   const raft::ConfState members = candidate.view->region.conf_state();
-  if (!IsMajority(members.voters, candidate.confirmed) ||
-      !IsMajority(members.voters_outgoing, candidate.confirmed)) {
-    return;
+  if (IsMajority(members.voters, candidate.confirmed) &&
+      IsMajority(members.voters_outgoing, candidate.confirmed)) {
+    marks_.Reach(*candidate.view, {std::exchange(candidate.safe_ts, 0), candidate.state.index});
   }
-  MutexLock lock(mutex_);
-  Replica& replica = ReplicaOf(*candidate.view);
-  // The leader has applied all that it looked at.
-  if (candidate.mark.safe_ts > replica.reached.safe_ts) replica.reached = candidate.mark;
 }
 
 }  // namespace flotilla::store

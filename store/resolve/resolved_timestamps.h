@@ -7,9 +7,11 @@
 //  3. asks the other stores whether their replicas are still in its term. If a majority is, no
 //     other leader was elected before R. The call also carries the last round's results.
 //
-// No Raft message is sent. Regions of raw keys take no part. Expired locks that step 2 finds go to
-// the LockResolver. It ends a transaction that is still undecided only after the lock grace, unless
-// a request is waiting for it: a client may be slow to commit and send no heartbeats.
+// It does so only for the regions that have changed or have locks; the quiet ones share one
+// timestamp (quiet_regions.h). No Raft message is sent. Regions of raw keys take no part. Expired
+// locks that step 2 finds go to the LockResolver. It ends a transaction that is still undecided
+// only after the lock grace, unless a request is waiting for it: a client may be slow to commit and
+// send no heartbeats.
 //
 // Thread: its own. SafeTs, SafeTsIn and OnCheck are thread-safe.
 #ifndef FLOTILLA_STORE_RESOLVE_RESOLVED_TIMESTAMPS_H_
@@ -23,7 +25,8 @@
 #include <string_view>
 #include <vector>
 
-#include "absl/container/flat_hash_map.h"
+#include "absl/container/btree_map.h"
+#include "absl/container/inlined_vector.h"
 #include "common/env/inbox.h"
 #include "common/env/stage.h"
 #include "common/metrics/registry.h"
@@ -32,9 +35,13 @@
 #include "store/concurrency/lock_waits.h"
 #include "store/concurrency/read_guard.h"
 #include "store/concurrency/snapshot_readers.h"
+#include "store/format/cluster_version.h"
 #include "store/format/safe_points.h"
-#include "store/region/region_index.h"
+#include "store/region/leader_watch.h"
+#include "store/resolve/leader_checks.h"
 #include "store/resolve/lock_resolver.h"
+#include "store/resolve/quiet_regions.h"
+#include "store/resolve/replica_marks.h"
 
 namespace flotilla::store {
 
@@ -51,6 +58,7 @@ class ResolvedTimestamps final : public env::Stage {
     const KeyCodec* codec = nullptr;
     const env::Clock* clock = nullptr;
     const SafePoints* safe_points = nullptr;
+    const ClusterVersion* cluster_version = nullptr;
     ReadGuard* guard = nullptr;
     StoreCaller* caller = nullptr;
     LockResolver* resolver = nullptr;
@@ -65,7 +73,7 @@ class ResolvedTimestamps final : public env::Stage {
   void SetWaker(env::Waker* waker) { inbox_.SetWaker(waker); }
 
   // 0: unknown, as for a moment after a split or merge.
-  txn::Timestamp SafeTs(const RegionView& view) const;
+  txn::Timestamp SafeTs(const RegionView& view) const { return marks_.SafeTs(view); }
   // The least of the replicas in an engine range that may hold transactional keys.
   txn::Timestamp SafeTsIn(const KeyRange& range) const;
   void OnCheck(const txnpb::CheckLeadersRequest& request, txnpb::CheckLeadersResponse* response,
@@ -76,46 +84,41 @@ class ResolvedTimestamps final : public env::Stage {
   std::optional<env::Instant> next_deadline() const override { return next_round_; }
 
  private:
-  // A safe timestamp for the replicas that have applied `index`.
-  struct Mark {
-    txn::Timestamp safe_ts = 0;
-    uint64_t index = 0;
-  };
-  struct Replica {
-    uint64_t peer_id = 0;
-    uint64_t version = 0;
-    Mark reached;
-    Mark ahead;
-    // At this index the region had no locks.
-    uint64_t unlocked_at = 0;
-  };
+  // A region that is led here and is not quiet, with what the present round has found.
   struct Candidate {
     RegionViewPtr view;
-    uint64_t term = 0;
-    Mark mark;
-    std::set<PeerId> confirmed;
+    // At this index the region had no locks.
+    uint64_t unlocked_at = 0;
+    LeaderState state = {};
+    // 0: the round has no result for it, or has published it.
+    txn::Timestamp safe_ts = 0;
+    absl::InlinedVector<PeerId, 3> confirmed = {};
+    bool has_become_quiet = false;
   };
   struct LockCensus;
+  using Requests = std::map<StoreId, txnpb::CheckLeadersRequest>;
 
+  void FollowChanges();
   void BeginRound(txn::Timestamp now);
-  // None: this store does not lead the region.
-  std::optional<Candidate> Examine(const RegionViewPtr& view, LockCensus& census);
-  void AskFollowers();
+  // False: this store does not lead the region now.
+  bool Examine(Candidate& candidate, LockCensus& census);
+  void AddTo(Requests& requests, const Candidate& candidate) const;
+  void Send(Requests requests);
   void OnConfirmed(StoreId store_id, const std::vector<RegionId>& asked,
                    const txnpb::CheckLeadersResponse& response);
-  void MaybePublish(Candidate& candidate);
-  // Starts over if the peer or the region's version is a new one.
-  Replica& ReplicaOf(const RegionView& view) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  std::vector<RegionViewPtr> LedRegions() const;
+  void Confirm(Candidate& candidate, PeerId peer);
 
   const Parts parts_;
   env::Inbox<absl::AnyInvocable<void() &&>> inbox_{SIZE_MAX};
   env::Instant next_round_;
   bool awaits_timestamp_ = false;
   uint64_t round_ = 0;
-  std::map<RegionId, Candidate> candidates_;
-  mutable Mutex mutex_;
-  absl::flat_hash_map<RegionId, Replica> replicas_ ABSL_GUARDED_BY(mutex_);
+  ReplicaMarks marks_;
+  LeaderChecks checks_{parts_.index, &marks_};
+  LeaderWatch watch_{parts_.index, LeaderWatch::Interest::kViewsAndWrites};
+  QuietRegions quiet_{parts_.store_id, &marks_, &watch_};
+  absl::btree_map<RegionId, Candidate> candidates_;
+  metrics::Gauge& quiet_regions_;
   metrics::Gauge& locks_;
   metrics::Gauge& oldest_lock_seconds_;
   metrics::Gauge& lag_seconds_;
