@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <utility>
 #include <variant>
 #include <vector>
 
@@ -31,9 +32,9 @@ struct StartApplying {
 // Committed entries, in order and without gap.
 struct ApplyEntries {
   RegionId region_id;
-  std::vector<raft::Entry> entries;
+  raft::EntryList entries;
   // The entries with callers waiting on this store, by index.
-  std::vector<PendingEntry> pending;
+  absl::InlinedVector<PendingEntry, 1> pending;
   uint64_t bytes = 0;
 };
 
@@ -68,6 +69,14 @@ struct ApplyRound {
   std::vector<ApplyTask> tasks;
   uint64_t bytes = 0;  // The total size of the entries in `tasks`.
 };
+
+// The next round is probably as large, and growing to that size would move its items several times.
+template <typename T>
+std::vector<T> TakeRound(std::vector<T>& items) {
+  std::vector<T> taken = std::exchange(items, {});
+  items.reserve(taken.size() + taken.size() / 2);
+  return taken;
+}
 
 // An event that the peer must process, in log order.
 struct AppliedEvent {

@@ -357,7 +357,7 @@ void ApplyWorker::Report(Group& group, std::optional<raft::ConfState> installed)
 void ApplyWorker::SendReports() {
   for (size_t i = 0; i < reports_.size(); ++i) {
     if (reports_[i].empty()) continue;
-    deps_.router->worker(static_cast<int>(i)).Push(AppliedGroups{std::exchange(reports_[i], {})});
+    deps_.router->worker(static_cast<int>(i)).Push(AppliedGroups{TakeRound(reports_[i])});
   }
 }
 

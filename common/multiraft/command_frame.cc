@@ -1,7 +1,5 @@
 #include "common/multiraft/command_frame.h"
 
-#include <utility>
-
 #include "absl/strings/str_format.h"
 #include "common/base/coding.h"
 
@@ -15,7 +13,13 @@ void CommandFrameBuilder::Add(std::string_view command) {
   PutLengthPrefixed(frame_, command);
 }
 
-std::string CommandFrameBuilder::Take() { return std::exchange(frame_, std::string()); }
+Bytes CommandFrameBuilder::Take() {
+  constexpr size_t kMaxKeptBytes = 1 << 20;
+  Bytes frame(frame_);
+  frame_.clear();
+  if (frame_.capacity() > kMaxKeptBytes) frame_.shrink_to_fit();
+  return frame;
+}
 
 CommandFrameReader::CommandFrameReader(std::string_view frame) : rest_(frame) {
   if (rest_.empty()) return;

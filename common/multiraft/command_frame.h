@@ -9,6 +9,7 @@
 #include <string_view>
 
 #include "absl/status/status.h"
+#include "common/base/bytes.h"
 
 namespace flotilla::multiraft {
 
@@ -21,8 +22,8 @@ class CommandFrameBuilder {
   void Add(std::string_view command);
   bool empty() const { return frame_.empty(); }
   size_t ByteSize() const { return frame_.size(); }
-  // The frame; the builder is empty afterwards.
-  std::string Take();
+  // Returns the frame. The builder is empty afterwards, and keeps its storage unless that is large.
+  Bytes Take();
 
  private:
   std::string frame_;

@@ -117,6 +117,7 @@ void Peer::StartNode(const GroupSpec& spec) {
       // that moment.
       .tell_commits_at_once = false,
       .vote_hold_off_ticks = may_have_promised ? config.election_timeout_ticks : 0,
+      .message_pool = &env_->spare.messages,
   };
   auto node = raft::RawNode::Create(node_config, stored.hard_state, spec.conf_state, applied_.index,
                                     log_.get());
@@ -218,7 +219,7 @@ void Peer::AddRead(ReadRequest read) {
   Touch();
 }
 
-void Peer::Step(net::Envelope envelope, bool overloaded) {
+void Peer::Step(net::Envelope&& envelope, bool overloaded) {
   const bool accepted = delegate_->AcceptMessage(envelope);
   raft::Message& message = envelope.message;
   const auto* append = std::get_if<raft::AppendRequest>(&message.body);
@@ -277,7 +278,7 @@ bool Peer::AnswersReadByLease(const raft::Message& message) {
   return true;
 }
 
-void Peer::OnPersisted(PersistedAppend append) {
+void Peer::OnPersisted(PersistedAppend&& append) {
   CHECK_GT(writes_.under_way, 0u);
   --writes_.under_way;
   log_->OnPersisted(append.token);
@@ -289,10 +290,11 @@ void Peer::OnPersisted(PersistedAppend append) {
   }
   node_->OnPersisted(append.token);
   for (raft::Message& message : append.to_self) node_->Step(std::move(message)).IgnoreError();
+  env_->spare.messages.Return(append.to_self);
   Touch();
 }
 
-void Peer::OnApplied(GroupApplied applied) {
+void Peer::OnApplied(GroupApplied&& applied) {
   if (applied.installed) {
     truncator_->set_installing(false);
     delegate_->OnConfChanged(*applied.installed);

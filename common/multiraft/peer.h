@@ -54,7 +54,7 @@ class Peer final : public PeerHandle {
   // --- Inputs -----------------------------------------------------------------------------------
   void AddRead(ReadRequest read);
   // `overloaded`: too much waits to be applied; entries are dropped as if the network had.
-  void Step(net::Envelope envelope, bool overloaded);
+  void Step(net::Envelope&& envelope, bool overloaded);
   // Called when the worker's schedule has this peer due.
   void Tick();
   // Something has happened to the group, which may leave it periodic work.
@@ -65,8 +65,8 @@ class Peer final : public PeerHandle {
   void MaybeResign();
   // Takes this peer off the worker's list of logs if its own is empty, and returns whether it is.
   bool MaybeUnlistLog();
-  void OnPersisted(PersistedAppend append);
-  void OnApplied(GroupApplied applied);
+  void OnPersisted(PersistedAppend&& append);
+  void OnApplied(GroupApplied&& applied);
   void OnFetched(raftlog::FetchedEntries fetched);
   // Transfers leadership if the target confirms that it could lead immediately; otherwise does
   // nothing.
@@ -129,15 +129,15 @@ class Peer final : public PeerHandle {
   void Wake();
 
   // Ready.
-  void HandleReady(raft::Ready ready);
+  void HandleReady(raft::Ready&& ready);
   void UpdateLease();
   void OnRoleMayHaveChanged();
   void DeferCommit(raft::LogAppend& append, bool worth_a_sync);
-  bool OutlivesSnapshots(const std::vector<raft::Entry>& entries) const;
+  bool OutlivesSnapshots(const raft::EntryList& entries) const;
   bool DelaysResponse(raft::Message& message);
-  void HandleAppend(raft::LogAppend append);
-  void HandleCommitted(std::vector<raft::Entry> entries);
-  void Send(raft::Message message);
+  void HandleAppend(raft::LogAppend&& append);
+  void HandleCommitted(raft::EntryList&& entries);
+  void Send(raft::Message&& message);
   bool Outgoing(raft::Message& message, net::Envelope& envelope);
   void WithholdCommit(Index index, uint64_t bytes);
   Index CommitToSendWith(const raft::AppendRequest& append) const;

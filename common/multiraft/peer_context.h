@@ -11,10 +11,12 @@
 #include <vector>
 
 #include "common/base/check.h"
+#include "common/base/vector_pool.h"
 #include "common/engine/kv_engine.h"
 #include "common/env/clock.h"
 #include "common/env/log_window.h"
 #include "common/multiraft/apply_task.h"
+#include "common/multiraft/command_frame.h"
 #include "common/multiraft/health_monitor.h"
 #include "common/multiraft/host.h"
 #include "common/multiraft/host_metrics.h"
@@ -121,6 +123,12 @@ struct PeerEnvironment {
   // Peers whose logs may have entries to truncate.
   std::vector<Peer*> with_entries;
   Round round;
+  // Storage that a peer needs only for a moment.
+  struct {
+    VectorPool<raft::Message> messages;
+    VectorPool<Proposal> proposals;
+    CommandFrameBuilder frame;
+  } spare;
 
   bool IsLogStalled() const {
     return health.handicap != nullptr && health.handicap->is_log_stalled;

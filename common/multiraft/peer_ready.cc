@@ -13,7 +13,7 @@ namespace {
 
 bool IsLarge(const raft::Entry& entry) { return entry.data.size() >= 64 << 10; }
 
-bool HoldsConfChange(const std::vector<raft::Entry>& entries) {
+bool HoldsConfChange(const raft::EntryList& entries) {
   return std::any_of(entries.begin(), entries.end(), [](const raft::Entry& entry) {
     return entry.type == raft::EntryType::kConfChange;
   });
@@ -89,9 +89,10 @@ void Peer::MaybeLeaderReady() {
   delegate_->OnLeaderReady(term);
 }
 
-void Peer::HandleReady(raft::Ready ready) {
+void Peer::HandleReady(raft::Ready&& ready) {
   env_->metrics->readies.Increment();
   for (raft::Message& message : ready.messages) Send(std::move(message));
+  env_->spare.messages.Return(ready.messages);
   DeferCommit(ready.append, HoldsConfChange(ready.committed) || OutlivesSnapshots(ready.committed));
   HandleAppend(std::move(ready.append));
   if (!ready.committed.empty()) HandleCommitted(std::move(ready.committed));
@@ -142,7 +143,7 @@ void Peer::DeferCommit(raft::LogAppend& append, bool worth_a_sync) {
   writes_.vote = state.vote;
 }
 
-bool Peer::OutlivesSnapshots(const std::vector<raft::Entry>& entries) const {
+bool Peer::OutlivesSnapshots(const raft::EntryList& entries) const {
   return std::any_of(entries.begin(), entries.end(), [this](const raft::Entry& entry) {
     if (entry.type != raft::EntryType::kNormal || entry.data.empty()) return false;
     CommandFrameReader reader(entry.data.view());
@@ -164,10 +165,9 @@ bool Peer::DelaysResponse(raft::Message& message) {
   return true;
 }
 
-void Peer::HandleAppend(raft::LogAppend append) {
+void Peer::HandleAppend(raft::LogAppend&& append) {
   if (append.empty()) return;
-  std::vector<raft::Message> messages = std::move(append.messages);
-  append.messages.clear();
+  std::vector<raft::Message>& messages = append.messages;
   if (env_->IsApplyBusy()) {
     std::erase_if(messages, [this](raft::Message& message) { return DelaysResponse(message); });
   }
@@ -175,6 +175,7 @@ void Peer::HandleAppend(raft::LogAppend append) {
   if (!writes && writes_.under_way == 0) {
     // What the messages acknowledge is durable already.
     for (raft::Message& message : messages) Send(std::move(message));
+    env_->spare.messages.Return(messages);
     node_->OnPersisted(append.token);
     return;
   }
@@ -183,11 +184,11 @@ void Peer::HandleAppend(raft::LogAppend append) {
   if (!writes && env_->IsLogStalled()) return;
   if (std::ranges::any_of(append.entries, IsLarge))
     writes_.last_large = append.entries.back().index;
-  PersistedAppend done{.region_id = region_id_,
-                       .incarnation = incarnation_,
-                       .token = append.token,
-                       .snapshot = append.snapshot,
-                       .to_self = {}};
+  PersistedAppend& done = env_->round.appends.emplace_back();
+  done.region_id = region_id_;
+  done.incarnation = incarnation_;
+  done.token = append.token;
+  done.snapshot = append.snapshot;
   raftlog::LogChange change = log_->Submit(append);
   if (done.snapshot) {
     truncator_->set_installing(true);
@@ -197,16 +198,17 @@ void Peer::HandleAppend(raft::LogAppend append) {
   for (raft::Message& message : messages) {
     net::Envelope envelope;
     if (message.to == peer_id_) {
+      env_->spare.messages.Lend(done.to_self);
       done.to_self.push_back(std::move(message));
     } else if (Outgoing(message, envelope)) {
       env_->round.after_durable.push_back(std::move(envelope));
     }
   }
+  env_->spare.messages.Return(messages);
   ++writes_.under_way;
-  env_->round.appends.push_back(std::move(done));
 }
 
-void Peer::HandleCommitted(std::vector<raft::Entry> entries) {
+void Peer::HandleCommitted(raft::EntryList&& entries) {
   ApplyEntries task{.region_id = region_id_, .entries = std::move(entries), .pending = {}};
   for (const raft::Entry& entry : task.entries) {
     task.bytes += entry.data.size() + sizeof(raft::Entry);
@@ -221,7 +223,7 @@ void Peer::HandleCommitted(std::vector<raft::Entry> entries) {
   ticks_.committed_bytes += task.bytes;
   ApplyRound& round = ApplyRoundOf();
   round.bytes += task.bytes;
-  round.tasks.push_back(std::move(task));
+  round.tasks.emplace_back(std::move(task));
 }
 
 bool Peer::Outgoing(raft::Message& message, net::Envelope& envelope) {
@@ -255,7 +257,7 @@ bool Peer::Outgoing(raft::Message& message, net::Envelope& envelope) {
   return false;
 }
 
-void Peer::Send(raft::Message message) {
+void Peer::Send(raft::Message&& message) {
   const PeerId to = message.to;
   if (to == peer_id_) {
     node_->Step(std::move(message)).IgnoreError();

@@ -11,8 +11,8 @@
 
 #include <memory>
 #include <optional>
-#include <vector>
 
+#include "absl/container/inlined_vector.h"
 #include "common/base/fifo.h"
 #include "common/env/clock.h"
 #include "common/multiraft/proposal.h"
@@ -27,10 +27,12 @@ struct ProposalWaiter {
   std::unique_ptr<Settlement> settled = nullptr;
 };
 
+using ProposalWaiters = absl::InlinedVector<ProposalWaiter, 1>;
+
 // An appended entry and its waiting callers, in the order of its commands.
 struct PendingEntry {
   raft::EntryId at;
-  std::vector<ProposalWaiter> waiters;
+  ProposalWaiters waiters;
   // When it was proposed, then when it was committed.
   env::Instant since = {};
   // When the first of its commands came, and, once it is committed, when it was proposed.

@@ -26,17 +26,17 @@ absl::Status Proposer::Check(const Proposal& proposal) const {
 void Proposer::ProposeWaiting(Transfer transfer) {
   if (waiting_.empty()) return;
   // The callers answered here are not affected by a stop in the middle of it.
-  proposing_.swap(waiting_);
-  std::vector<Frame> frames;
-  CommandFrameBuilder builder;
-  std::vector<ProposalWaiter> waiters;
+  std::vector<Proposal> proposing = std::exchange(waiting_, {});
+  Frames frames;
+  CommandFrameBuilder& builder = peer_.env->spare.frame;
+  ProposalWaiters waiters;
   env::Instant came;
   const auto close_frame = [&] {
     if (builder.empty()) return;
-    frames.push_back({Bytes(builder.Take()), std::exchange(waiters, {}), came});
+    frames.push_back({builder.Take(), std::exchange(waiters, {}), came});
   };
   double refused = 0;
-  for (Proposal& proposal : proposing_) {
+  for (Proposal& proposal : proposing) {
     absl::Status status = Check(proposal);
     if (!status.ok()) {
       ++refused;
@@ -60,15 +60,14 @@ void Proposer::ProposeWaiting(Transfer transfer) {
   }
   close_frame();
   ProposeFrames(frames);
-  proposing_.clear();
+  peer_.env->spare.proposals.Return(proposing);
   if (refused > 0) peer_.env->metrics->proposals_refused.Increment(refused);
 }
 
-void Proposer::ProposeFrames(std::vector<Frame>& frames) {
+void Proposer::ProposeFrames(Frames& frames) {
   if (frames.empty()) return;
-  std::vector<Bytes> payloads;
-  payloads.reserve(frames.size());
-  for (const Frame& frame : frames) payloads.push_back(frame.payload);
+  raft::Payloads payloads;
+  for (Frame& frame : frames) payloads.push_back(std::move(frame.payload));
   const absl::Status status = peer_.node->Propose(std::move(payloads));
   size_t proposals = 0;
   if (status.ok()) {

@@ -21,7 +21,10 @@ class Proposer {
 
   explicit Proposer(const PeerContext& peer) : peer_(peer) {}
 
-  void Add(Proposal proposal) { waiting_.push_back(std::move(proposal)); }
+  void Add(Proposal proposal) {
+    peer_.env->spare.proposals.Lend(waiting_);
+    waiting_.push_back(std::move(proposal));
+  }
   // Appends or refuses what was added.
   void ProposeWaiting(Transfer transfer);
   // Appended proposals whose deadline has passed are undetermined.
@@ -36,18 +39,18 @@ class Proposer {
  private:
   struct Frame {
     Bytes payload;
-    std::vector<ProposalWaiter> waiters;
+    ProposalWaiters waiters;
     env::Instant came;  // When its first command arrived.
   };
+  using Frames = absl::InlinedVector<Frame, 1>;
 
   absl::Status Check(const Proposal& proposal) const;
-  void ProposeFrames(std::vector<Frame>& frames);
+  void ProposeFrames(Frames& frames);
   void ProposeConfChange(Proposal proposal, Transfer transfer);
   absl::Status ProposalError(const absl::Status& status) const;
 
   const PeerContext peer_;
   std::vector<Proposal> waiting_;
-  std::vector<Proposal> proposing_;  // Empty outside ProposeWaiting; kept for its storage.
   ProposalQueue appended_;
 };
 

@@ -9,17 +9,6 @@
 #include "common/multiraft/peer_context.h"
 
 namespace flotilla::multiraft {
-namespace {
-
-// The next round is probably as large, and growing to that size would move its items several times.
-template <typename T>
-std::vector<T> TakeRound(std::vector<T>& items) {
-  std::vector<T> taken = std::exchange(items, {});
-  items.reserve(taken.size() + taken.size() / 2);
-  return taken;
-}
-
-}  // namespace
 
 RaftWorker::RaftWorker(int number, WorkerInbox* inbox, WorkerSinks sinks,
                        PeerEnvironment environment)
@@ -91,7 +80,8 @@ void RaftWorker::Flush() {
   if (env_.round.HasLogWrite()) SubmitLogWrite();
   for (size_t i = 0; i < env_.round.apply.size(); ++i) {
     ApplyRound& round = env_.round.apply[i];
-    if (!round.tasks.empty()) sinks_.apply_workers[i]->Submit(std::exchange(round, {}));
+    if (round.tasks.empty()) continue;
+    sinks_.apply_workers[i]->Submit({TakeRound(round.tasks), std::exchange(round.bytes, 0)});
   }
 }
 

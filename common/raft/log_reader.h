@@ -28,8 +28,7 @@ class LogReader {
 
   // Entries [low, high), or the first of them: cut once `max_bytes` is passed, but never empty.
   // REQUIRES: first_index() <= low < high <= last_index() + 1, and one of the next two allows it.
-  virtual absl::StatusOr<std::vector<Entry>> Entries(Index low, Index high,
-                                                     uint64_t max_bytes) const = 0;
+  virtual absl::StatusOr<EntryList> Entries(Index low, Index high, uint64_t max_bytes) const = 0;
 
   // False: the entries from `low` on are not in memory. The owner fetches them, and then looks for
   // a Ready again.
@@ -44,7 +43,7 @@ class LogReader {
   // Whether one of the entries [low, high) changes the members. REQUIRES: they are in the log.
   virtual absl::StatusOr<bool> HasConfChange(Index low, Index high) const {
     for (; low < high; ++low) {
-      const absl::StatusOr<std::vector<Entry>> one = Entries(low, low + 1, 0);
+      const absl::StatusOr<EntryList> one = Entries(low, low + 1, 0);
       if (!one.ok()) return one.status();
       if (one->front().type == EntryType::kConfChange) return true;
     }

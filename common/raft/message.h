@@ -30,7 +30,7 @@ struct VoteResponse {
 struct AppendRequest {
   EntryId prev;
   Index commit;
-  std::vector<Entry> entries;
+  EntryList entries;
   bool operator==(const AppendRequest&) const = default;
 };
 // Everything up to `index` is durable on the sender and equal to the leader's log.
@@ -75,7 +75,7 @@ struct TransferLeaderRequest {
 
 // A follower passes proposals on to its leader (only where Dialect::forward_proposals).
 struct ForwardedProposal {
-  std::vector<Entry> entries;
+  EntryList entries;
   bool operator==(const ForwardedProposal&) const = default;
 };
 

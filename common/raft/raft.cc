@@ -174,15 +174,24 @@ void Raft::FollowLeader(PeerId leader) {
 
 // --- Messages -----------------------------------------------------------------------------------
 
-void Raft::Send(PeerId to, MessageBody body) { SendAt(term_, to, std::move(body)); }
+void Raft::Send(PeerId to, MessageBody&& body) { SendAt(term_, to, std::move(body)); }
 
-void Raft::SendAt(Term term, PeerId to, MessageBody body) {
+void Raft::SendAt(Term term, PeerId to, MessageBody&& body) {
   CHECK_NE(to, id());
-  outbox_.messages.push_back({.from = id(), .to = to, .term = term, .body = std::move(body)});
+  AddMessage(outbox_.messages, term, to).body = std::move(body);
 }
 
-void Raft::SendAfterPersist(Term term, PeerId to, MessageBody body) {
-  outbox_.after_persist.push_back({.from = id(), .to = to, .term = term, .body = std::move(body)});
+void Raft::SendAfterPersist(Term term, PeerId to, MessageBody&& body) {
+  AddMessage(outbox_.after_persist, term, to).body = std::move(body);
+}
+
+Message& Raft::AddMessage(std::vector<Message>& list, Term term, PeerId to) const {
+  if (config_.message_pool != nullptr) config_.message_pool->Lend(list);
+  Message& message = list.emplace_back();
+  message.from = id();
+  message.to = to;
+  message.term = term;
+  return message;
 }
 
 bool Raft::AcceptTerm(const Message& message) {
@@ -228,7 +237,7 @@ void Raft::AnswerOldTerm(const Message& message) {
   }
 }
 
-absl::Status Raft::Step(Message message) {
+absl::Status Raft::Step(Message&& message) {
   if (!AcceptTerm(message)) return absl::OkStatus();
   const PeerId from = message.from;
   const bool leading = std::holds_alternative<LeaderRole>(role_);

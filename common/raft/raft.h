@@ -40,9 +40,9 @@ class Raft {
 
   // --- Inputs; contracts as in RawNode ---
   void Tick();
-  absl::Status Step(Message message);
+  absl::Status Step(Message&& message);
   void Campaign();
-  absl::Status Propose(std::vector<Entry> entries);
+  absl::Status Propose(EntryList&& entries);
   absl::Status ReadIndex(ReadId read_id);
   void TransferLeadership(PeerId target);
   void Resign(PeerId successor);
@@ -101,9 +101,10 @@ class Raft {
   void SetRole(RoleState role);
   // Called on a message from the leader of this term.
   void FollowLeader(PeerId leader);
-  void Send(PeerId to, MessageBody body);
-  void SendAt(Term term, PeerId to, MessageBody body);
-  void SendAfterPersist(Term term, PeerId to, MessageBody body);
+  void Send(PeerId to, MessageBody&& body);
+  void SendAt(Term term, PeerId to, MessageBody&& body);
+  void SendAfterPersist(Term term, PeerId to, MessageBody&& body);
+  Message& AddMessage(std::vector<Message>& list, Term term, PeerId to) const;
 
   // --- raft_election.cc ---
   // May votes be asked for? A member that votes, with no snapshot under way and no change of
@@ -123,14 +124,14 @@ class Raft {
   void SendTimeoutNow(PeerId target);
 
   // --- raft_replication.cc ---
-  void AppendOwn(std::vector<Entry> entries);
+  void AppendOwn(EntryList&& entries);
   void BroadcastAppend();
   // Returns whether a message was sent.
   bool MaybeSendAppend(PeerId to, bool even_empty);
   bool MaybeSendSnapshot(PeerId to, Progress& progress);
   void BroadcastHeartbeat();
   bool MaybeCommit();
-  void OnAppendRequest(PeerId from, AppendRequest request);
+  void OnAppendRequest(PeerId from, AppendRequest&& request);
   void OnHeartbeat(PeerId from, const Heartbeat& heartbeat);
   void OnInstallSnapshot(PeerId from, const InstallSnapshot& install);
   bool Restore(const Snapshot& snapshot);
@@ -139,7 +140,7 @@ class Raft {
   void OnHeartbeatResponse(PeerId from, const HeartbeatResponse& response);
 
   // --- raft_membership.cc ---
-  absl::Status ProposeAsLeader(std::vector<Entry> entries);
+  absl::Status ProposeAsLeader(EntryList&& entries);
   absl::Status OnForwardedProposal(ForwardedProposal proposal);
   // Why the change may not be proposed now; empty: it may.
   std::string_view RefusalOf(const ConfChange& change) const;

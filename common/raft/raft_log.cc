@@ -15,8 +15,8 @@ uint64_t VarintBytes(uint64_t value) {
 }
 
 // Drops what lies beyond max_bytes, but never the first entry.
-void LimitBytes(std::vector<Entry>& entries, uint64_t max_bytes) {
-  if (entries.empty()) return;
+void LimitBytes(EntryList& entries, uint64_t max_bytes) {
+  if (entries.size() <= 1) return;
   uint64_t bytes = EncodedBytes(entries.front());
   for (size_t i = 1; i < entries.size(); ++i) {
     bytes += EncodedBytes(entries[i]);
@@ -29,7 +29,7 @@ void LimitBytes(std::vector<Entry>& entries, uint64_t max_bytes) {
 
 }  // namespace
 
-uint64_t PayloadBytes(const std::vector<Entry>& entries) {
+uint64_t PayloadBytes(const EntryList& entries) {
   uint64_t bytes = 0;
   for (const Entry& entry : entries) bytes += entry.data.size();
   return bytes;
@@ -88,34 +88,29 @@ bool RaftLog::IsUpToDate(EntryId other_last) const {
   return other_last >= last();
 }
 
-std::optional<std::vector<Entry>> RaftLog::EntriesFrom(Index low, uint64_t max_bytes) const {
+std::optional<EntryList> RaftLog::EntriesFrom(Index low, uint64_t max_bytes) const {
   const Index end = last_index() + 1;
-  if (low >= end) return std::vector<Entry>();
+  if (low >= end) return EntryList();
   if (low < first_index()) return std::nullopt;
   return Slice(low, end, max_bytes);
 }
 
-std::vector<Entry> RaftLog::Slice(Index low, Index high, uint64_t max_bytes) const {
+EntryList RaftLog::Slice(Index low, Index high, uint64_t max_bytes) const {
   CHECK(first_index() <= low && low <= high && high <= last_index() + 1)
       << "entries [" << low << ", " << high << ") of the log [" << first_index() << ", "
       << last_index() << "]";
-  std::vector<Entry> entries;
-  if (low == high) return entries;
-  const Index offset = unstable_.offset();
-  if (low < offset) {
-    const Index stable_high = std::min(high, offset);
-    absl::StatusOr<std::vector<Entry>> stable = reader_->Entries(low, stable_high, max_bytes);
-    CHECK(stable.ok()) << "entries [" << low << ", " << stable_high << "): " << stable.status();
-    CHECK(!stable->empty()) << "no entries [" << low << ", " << stable_high << ")";
-    entries = *std::move(stable);
-    if (entries.size() < stable_high - low) {
-      LimitBytes(entries, max_bytes);
-      return entries;
-    }
-  }
-  if (high > offset) unstable_.CopyTo(std::max(low, offset), high, entries);
+  const Index offset = std::clamp(unstable_.offset(), low, high);
+  EntryList entries = low < offset ? DurableEntries(low, offset, max_bytes) : EntryList();
+  if (offset < high && entries.size() == offset - low) unstable_.CopyTo(offset, high, entries);
   LimitBytes(entries, max_bytes);
   return entries;
+}
+
+EntryList RaftLog::DurableEntries(Index low, Index high, uint64_t max_bytes) const {
+  absl::StatusOr<EntryList> entries = reader_->Entries(low, high, max_bytes);
+  CHECK(entries.ok()) << "entries [" << low << ", " << high << "): " << entries.status();
+  CHECK(!entries->empty()) << "no entries [" << low << ", " << high << ")";
+  return *std::move(entries);
 }
 
 absl::StatusOr<Snapshot> RaftLog::SnapshotFor(PeerId to) const {
@@ -132,7 +127,7 @@ EntryId RaftLog::FindConflict(Index index, Term term) const {
   return {Term(0), Index(0)};
 }
 
-Index RaftLog::Append(std::vector<Entry> entries) {
+Index RaftLog::Append(EntryList&& entries) {
   if (entries.empty()) return last_index();
   // Committed entries are never replaced (thesis 3.6.3, state machine safety).
   CHECK_GT(entries.front().index, committed_) << "an append would replace a committed entry";
@@ -140,8 +135,7 @@ Index RaftLog::Append(std::vector<Entry> entries) {
   return last_index();
 }
 
-std::optional<Index> RaftLog::MaybeAppend(EntryId prev, std::vector<Entry> entries,
-                                          Index leader_commit) {
+std::optional<Index> RaftLog::MaybeAppend(EntryId prev, EntryList&& entries, Index leader_commit) {
   if (!Matches(prev)) return std::nullopt;
   const Index matched = prev.index + entries.size();
   // Entries that we hold already are not appended again: this message may be an old one, and
@@ -149,7 +143,7 @@ std::optional<Index> RaftLog::MaybeAppend(EntryId prev, std::vector<Entry> entri
   auto first_new = std::find_if(entries.begin(), entries.end(), [this](const Entry& entry) {
     return !Matches({entry.term, entry.index});
   });
-  entries.erase(entries.begin(), first_new);
+  if (first_new != entries.begin()) entries.erase(entries.begin(), first_new);
   Append(std::move(entries));
   CommitTo(std::min(leader_commit, matched));
   return matched;
@@ -187,16 +181,19 @@ bool RaftLog::HasUnappliedConfChange() const {
     CHECK(found.ok()) << "entries [" << low << ", " << unstable_low << "): " << found.status();
     if (*found) return true;
   }
-  std::vector<Entry> entries;
+  EntryList entries;
   if (unstable_low < high) unstable_.CopyTo(unstable_low, high, entries);
   return std::any_of(entries.begin(), entries.end(),
                      [](const Entry& entry) { return entry.type == EntryType::kConfChange; });
 }
 
-std::vector<Entry> RaftLog::TakeCommitted() {
-  if (!HasNextCommitted()) return {};
+EntryList RaftLog::TakeCommitted() {
+  return HasNextCommitted() ? TakeNextCommitted() : EntryList();
+}
+
+EntryList RaftLog::TakeNextCommitted() {
   const Index end = MaxAppliable() + 1;
-  std::vector<Entry> entries = Slice(applying_ + 1, end, max_unapplied_bytes_ - unapplied_bytes_);
+  EntryList entries = Slice(applying_ + 1, end, max_unapplied_bytes_ - unapplied_bytes_);
   Batch batch{.last = entries.back().index, .encoded_bytes = 0, .payload_bytes = 0};
   for (const Entry& entry : entries) batch.encoded_bytes += EncodedBytes(entry);
   batch.payload_bytes = PayloadBytes(entries);

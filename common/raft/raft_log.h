@@ -17,7 +17,7 @@
 namespace flotilla::raft {
 
 // The bytes that an entry's payload takes: what windows and the limit of uncommitted data count.
-uint64_t PayloadBytes(const std::vector<Entry>& entries);
+uint64_t PayloadBytes(const EntryList& entries);
 // The bytes that an entry takes when it is sent or handed out, its position included.
 uint64_t EncodedBytes(const Entry& entry);
 
@@ -39,7 +39,7 @@ class RaftLog {
   bool IsUpToDate(EntryId other_last) const;
   // Entries from `low` on, about max_bytes of them and at least one; none when `low` lies beyond
   // the end. nullopt: compacted away.
-  std::optional<std::vector<Entry>> EntriesFrom(Index low, uint64_t max_bytes) const;
+  std::optional<EntryList> EntriesFrom(Index low, uint64_t max_bytes) const;
   // How much EntriesFrom(low) may be asked for now, for a follower: see LogReader.
   uint64_t BytesForFollower(Index low, uint64_t inflight_bytes) const {
     return low >= unstable_.offset() ? UINT64_MAX : reader_->BytesForFollower(low, inflight_bytes);
@@ -50,17 +50,17 @@ class RaftLog {
   // at or above it: the last one here whose term is not larger. Term 0: not known.
   EntryId FindConflict(Index index, Term term) const;
   // REQUIRES: committed <= high, low >= first_index.
-  std::vector<Entry> Slice(Index low, Index high, uint64_t max_bytes) const;
+  EntryList Slice(Index low, Index high, uint64_t max_bytes) const;
 
   // A snapshot for `to`, from which it can continue with the log. Unavailable: not made yet.
   absl::StatusOr<Snapshot> SnapshotFor(PeerId to) const;
 
   // --- Appending ---
   // A leader's own entries. Returns the new last index.
-  Index Append(std::vector<Entry> entries);
+  Index Append(EntryList&& entries);
   // A leader's AppendEntries. nullopt: `prev` is not in the log. Otherwise the index up to which
   // the log now equals the leader's.
-  std::optional<Index> MaybeAppend(EntryId prev, std::vector<Entry> entries, Index leader_commit);
+  std::optional<Index> MaybeAppend(EntryId prev, EntryList&& entries, Index leader_commit);
   void Restore(const Snapshot& snapshot);
 
   // --- Committing ---
@@ -77,7 +77,7 @@ class RaftLog {
   Index applied() const { return applied_; }
   bool HasNextCommitted() const;
   // Hands out the committed entries that may be applied now.
-  std::vector<Entry> TakeCommitted();
+  EntryList TakeCommitted();
   // Returns the payload bytes of the batches that are wholly applied by this.
   uint64_t AppliedTo(Index index);
 
@@ -88,6 +88,8 @@ class RaftLog {
     uint64_t payload_bytes;
   };
   Index MaxAppliable() const;
+  EntryList DurableEntries(Index low, Index high, uint64_t max_bytes) const;
+  EntryList TakeNextCommitted();
 
   LogReader* const reader_;
   const uint64_t max_unapplied_bytes_;

@@ -7,7 +7,7 @@
 
 namespace flotilla::raft {
 
-absl::Status Raft::Propose(std::vector<Entry> entries) {
+absl::Status Raft::Propose(EntryList&& entries) {
   CHECK(!entries.empty());
   if (std::holds_alternative<LeaderRole>(role_)) return ProposeAsLeader(std::move(entries));
   const PeerId to = leader();
@@ -26,7 +26,7 @@ absl::Status Raft::OnForwardedProposal(ForwardedProposal proposal) {
   return Propose(std::move(proposal.entries));
 }
 
-absl::Status Raft::ProposeAsLeader(std::vector<Entry> entries) {
+absl::Status Raft::ProposeAsLeader(EntryList&& entries) {
   LeaderRole& leader = AsLeader();
   if (!IsMember(conf_, id())) {
     return absl::FailedPreconditionError("the leader is not a member any more");

@@ -9,7 +9,7 @@ namespace flotilla::raft {
 
 // --- The leader sends ---------------------------------------------------------------------------
 
-void Raft::AppendOwn(std::vector<Entry> entries) {
+void Raft::AppendOwn(EntryList&& entries) {
   Index next = log_.last_index() + 1;
   for (Entry& entry : entries) {
     entry.term = term_;
@@ -31,7 +31,7 @@ void Raft::BroadcastAppend() {
 bool Raft::MaybeSendAppend(PeerId to, bool even_empty) {
   Progress* progress = AsLeader().tracker.Find(to);
   CHECK(progress != nullptr) << "append to " << to << ", which is not a member";
-  if (progress->Paused()) return false;
+  if (progress->Paused() || (!even_empty && progress->next() > log_.last_index())) return false;
 
   const Index prev = progress->next() - 1;
   const std::optional<Term> prev_term = log_.TermAt(prev);
@@ -39,24 +39,20 @@ bool Raft::MaybeSendAppend(PeerId to, bool even_empty) {
 
   // Into a full window only an empty append may go: if everything in it was lost, the response to
   // that clears the window.
-  std::optional<std::vector<Entry>> entries = std::vector<Entry>();
   const bool full = progress->state() == ProgressState::kReplicate && progress->inflights().Full();
   const uint64_t room =
       full ? 0 : log_.BytesForFollower(progress->next(), progress->inflights().bytes());
-  if (room > 0) {
-    entries = log_.EntriesFrom(progress->next(), std::min(room, config_.max_append_bytes));
-  }
+  std::optional<EntryList> entries =
+      room > 0 ? log_.EntriesFrom(progress->next(), std::min(room, config_.max_append_bytes))
+               : EntryList();
   if (!entries.has_value()) {
     return even_empty && MaybeSendSnapshot(to, *progress);
   }
   if (entries->empty() && !even_empty) return false;
 
-  const uint64_t count = entries->size();
-  const uint64_t bytes = PayloadBytes(*entries);
-  Send(to,
-       AppendRequest{
-           .prev = {*prev_term, prev}, .commit = log_.committed(), .entries = *std::move(entries)});
-  progress->SentEntries(count, bytes);
+  progress->SentEntries(entries->size(), PayloadBytes(*entries));
+  AddMessage(outbox_.messages, term_, to).body = AppendRequest{
+      .prev = {*prev_term, prev}, .commit = log_.committed(), .entries = *std::move(entries)};
   progress->SentCommit(log_.committed());
   return true;
 }
@@ -100,7 +96,7 @@ bool Raft::MaybeCommit() {
 
 // --- The follower answers -----------------------------------------------------------------------
 
-void Raft::OnAppendRequest(PeerId from, AppendRequest request) {
+void Raft::OnAppendRequest(PeerId from, AppendRequest&& request) {
   if (request.prev.index < log_.committed()) {
     // An old message: everything committed is equal to the leader's log by now.
     SendAfterPersist(term_, from, AppendResponse{log_.committed()});
@@ -173,7 +169,7 @@ void Raft::OnAppendResponse(PeerId from, const AppendResponse& response) {
       break;
   }
   const bool tells = config_.tell_commits_at_once;
-  if (MaybeCommit()) {
+  if (response.index > log_.committed() && MaybeCommit()) {
     ReleasePostponedReads();
     if (tells) BroadcastAppend();
   } else if (tells && from != id() && progress->CanBumpCommit(log_.committed())) {

@@ -80,7 +80,7 @@ RawNode::~RawNode() = default;
 
 void RawNode::Tick() { raft_->Tick(); }
 
-absl::Status RawNode::Step(Message message) {
+absl::Status RawNode::Step(Message&& message) {
   if (IsAnswer(message) && !IsMember(raft_->conf_state(), message.from)) {
     return absl::NotFoundError("peer " + std::to_string(message.from.value()) + " is no member");
   }
@@ -92,15 +92,15 @@ absl::Status RawNode::Campaign() {
   return absl::OkStatus();
 }
 
-absl::Status RawNode::Propose(std::vector<Bytes> payloads) {
+absl::Status RawNode::Propose(Payloads payloads) {
   if (payloads.empty()) return absl::InvalidArgumentError("nothing proposed");
-  std::vector<Entry> entries(payloads.size());
+  EntryList entries(payloads.size());
   for (size_t i = 0; i < payloads.size(); ++i) entries[i].data = std::move(payloads[i]);
   return raft_->Propose(std::move(entries));
 }
 
 absl::Status RawNode::ProposeConfChange(const ConfChange& change) {
-  std::vector<Entry> entries(1);
+  EntryList entries(1);
   entries[0].type = EntryType::kConfChange;
   entries[0].data = EncodeConfChange(change);
   return raft_->Propose(std::move(entries));
@@ -135,14 +135,22 @@ bool RawNode::HasReady() const {
 }
 
 Ready RawNode::TakeReady() {
-  CHECK(HasReady());
   RaftLog& log = raft_->log();
-  Ready ready;
+  Outbox& outbox = raft_->outbox();
+  Ready ready{.soft_state = {},
+              .append = {.snapshot = {},
+                         .entries = log.unstable().NewEntries(),
+                         .hard_state = {},
+                         .messages = std::exchange(outbox.after_persist, {}),
+                         .token = {}},
+              .messages = std::exchange(outbox.messages, {}),
+              .committed = log.TakeCommitted(),
+              .reads = std::exchange(outbox.reads, {}),
+              .dropped_reads = std::exchange(outbox.dropped_reads, {})};
   if (SoftState soft_state = raft_->soft_state(); soft_state != told_soft_state_) {
     ready.soft_state = soft_state;
     told_soft_state_ = soft_state;
   }
-  ready.append.entries = log.unstable().NewEntries();
   if (log.unstable().HasNewSnapshot()) {
     ready.append.snapshot = log.unstable().snapshot();
     ready.append.token.snapshot = ready.append.snapshot->meta.index;
@@ -151,14 +159,6 @@ Ready RawNode::TakeReady() {
     ready.append.hard_state = hard_state;
     told_hard_state_ = hard_state;
   }
-  ready.committed = log.TakeCommitted();
-
-  Outbox outbox = std::exchange(raft_->outbox(), {});
-  ready.messages = std::move(outbox.messages);
-  ready.append.messages = std::move(outbox.after_persist);
-  ready.reads = std::move(outbox.reads);
-  ready.dropped_reads = std::move(outbox.dropped_reads);
-
   ready.append.token.term = raft_->term();
   if (!ready.append.empty() && log.unstable().has_entries()) ready.append.token.last = log.last();
   log.MarkInProgress();

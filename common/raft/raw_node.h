@@ -13,6 +13,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "common/base/vector_pool.h"
 #include "common/raft/conf_change.h"
 #include "common/raft/log_reader.h"
 #include "common/raft/message.h"
@@ -101,11 +102,16 @@ struct Config {
   // election timeout, which it may not exceed; 0: only a known leader holds votes off.
   uint32_t vote_hold_off_ticks = 0;
 
+  // The lists of messages of a Ready borrow from it, and the host returns them. It may be null.
+  VectorPool<Message>* message_pool = nullptr;
+
   Dialect dialect{};
 
   uint32_t max_silence_ticks() const { return 2 * election_timeout_ticks; }
   absl::Status Validate() const;
 };
+
+using Payloads = absl::InlinedVector<Bytes, 1>;
 
 class Raft;
 
@@ -127,7 +133,8 @@ class RawNode {
   // A message from another peer, or one of this node's own that waited for its write.
   // NotFound: an answer of a peer that is not a member, and of no use (this node's own too, after
   // its removal). For forwarded proposals the errors of Propose. All of them may be ignored.
-  absl::Status Step(Message message);
+  absl::Status Step(Message&& message);
+  absl::Status Step(const Message& message) { return Step(Message(message)); }
   // As if the election timeout had fired. Nothing happens on a leader, on a peer that may not vote,
   // or while a committed conf change is not applied. A node that has acknowledged a leader's
   // heartbeat within the last election timeout breaks that leader's lease by campaigning: hosts
@@ -137,7 +144,7 @@ class RawNode {
   // FailedPrecondition: not leader (and not forwarding). Unavailable: leadership is being
   // transferred. ResourceExhausted: too many bytes are uncommitted. On success the entries were
   // appended to this leader's log at (term, last_index] and will commit or be overwritten.
-  absl::Status Propose(std::vector<Bytes> payloads);
+  absl::Status Propose(Payloads payloads);
   // FailedPrecondition also while another change may be pending (so it is at the beginning of a
   // leader's term until all that it found in its log is applied), or when the change does not fit
   // the present configuration.

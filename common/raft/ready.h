@@ -28,7 +28,7 @@ struct PersistToken {
 // is called. Appends of one group are made durable in the order of their Readys.
 struct LogAppend {
   std::optional<Snapshot> snapshot;  // Replaces the whole log.
-  std::vector<Entry> entries;        // Entries at or after the first one's index are dropped first.
+  EntryList entries;                 // Entries at or after the first one's index are dropped first.
   std::optional<HardState> hard_state;  // Set when it changed.
   // Votes, append responses and requests for votes, which promise what this write makes durable.
   // Some are addressed to the node itself: step them into it like any other.
@@ -57,7 +57,7 @@ struct Ready {
   // requests for pre-votes, forwarded requests.
   std::vector<Message> messages;
   // Committed and durable here; apply in order and report OnApplied.
-  std::vector<Entry> committed;
+  EntryList committed;
   std::vector<ReadState> reads;
   // Pending reads that were dropped by a change of leader or term: notify their callers.
   std::vector<ReadId> dropped_reads;

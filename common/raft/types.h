@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <vector>
 
+#include "absl/container/inlined_vector.h"
 #include "common/base/bytes.h"
 #include "common/base/ids.h"
 
@@ -23,6 +24,9 @@ struct Entry {
 
   bool operator==(const Entry&) const = default;
 };
+
+// With many groups, nearly every append and every commit has a single entry.
+using EntryList = absl::InlinedVector<Entry, 1>;
 
 // A position in a log: two logs that hold the same (term, index) are the same up to there
 // (thesis 3.5).

@@ -26,7 +26,7 @@ std::optional<Term> UnstableLog::TermAt(Index index) const {
   return std::nullopt;
 }
 
-void UnstableLog::Append(std::vector<Entry> entries) {
+void UnstableLog::Append(EntryList&& entries) {
   CHECK(!entries.empty());
   const Index from = entries.front().index;
   CHECK_LE(from, end());
@@ -52,9 +52,9 @@ void UnstableLog::Restore(const Snapshot& snapshot) {
   snapshot_in_progress_ = false;
 }
 
-std::vector<Entry> UnstableLog::NewEntries() const {
-  std::vector<Entry> out;
-  CopyTo(in_progress_, end(), out);
+EntryList UnstableLog::NewEntries() const {
+  EntryList out;
+  if (HasNewEntries()) CopyTo(in_progress_, end(), out);
   return out;
 }
 
@@ -78,12 +78,12 @@ void UnstableLog::SnapshotStable(Index index) {
   snapshot_in_progress_ = false;
 }
 
-void UnstableLog::CopyTo(Index low, Index high, std::vector<Entry>& out) const {
+void UnstableLog::CopyTo(Index low, Index high, EntryList& out) const {
   CHECK(offset_ <= low && low <= high && high <= end())
       << "entries [" << low << ", " << high << ") of the unstable log [" << offset_ << ", " << end()
       << ")";
-  out.insert(out.end(), entries_.begin() + static_cast<ptrdiff_t>(low - offset_),
-             entries_.begin() + static_cast<ptrdiff_t>(high - offset_));
+  out.reserve(out.size() + (high - low));
+  for (Index index = low; index < high; ++index) out.push_back(entries_[index - offset_]);
 }
 
 }  // namespace flotilla::raft

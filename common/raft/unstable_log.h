@@ -34,13 +34,13 @@ class UnstableLog {
 
   // Appends, after dropping whatever is held at or after the first entry's index.
   // REQUIRES: entries are consecutive and not empty.
-  void Append(std::vector<Entry> entries);
+  void Append(EntryList&& entries);
   // The snapshot becomes the whole log.
   void Restore(const Snapshot& snapshot);
 
   bool HasNewEntries() const { return in_progress_ < end(); }
   bool HasNewSnapshot() const { return snapshot_.has_value() && !snapshot_in_progress_; }
-  std::vector<Entry> NewEntries() const;
+  EntryList NewEntries() const;
   // What is new is being written from now on.
   void MarkInProgress();
 
@@ -49,7 +49,7 @@ class UnstableLog {
   void SnapshotStable(Index index);
 
   // Appends entries [low, high) to `out`. REQUIRES: offset <= low <= high <= end.
-  void CopyTo(Index low, Index high, std::vector<Entry>& out) const;
+  void CopyTo(Index low, Index high, EntryList& out) const;
 
  private:
   Index end() const { return offset_ + entries_.size(); }

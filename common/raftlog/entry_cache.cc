@@ -14,7 +14,7 @@ uint64_t CostOf(const raft::Entry& entry) {
 
 }  // namespace
 
-void EntryCache::Append(RegionId region_id, const std::vector<raft::Entry>& entries) {
+void EntryCache::Append(RegionId region_id, const raft::EntryList& entries) {
   if (entries.empty()) return;
   Group& group = groups_[region_id];
   std::optional<uint64_t> old_age;
@@ -52,9 +52,9 @@ void EntryCache::Drop(RegionId region_id) {
   Reorder(region_id, old_age);
 }
 
-std::vector<raft::Entry> EntryCache::Entries(RegionId region_id, Index low, Index high,
-                                             uint64_t max_bytes) const {
-  std::vector<raft::Entry> found;
+raft::EntryList EntryCache::Entries(RegionId region_id, Index low, Index high,
+                                    uint64_t max_bytes) const {
+  raft::EntryList found;
   const auto it = groups_.find(region_id);
   if (it == groups_.end()) return found;
   const Group& group = it->second;

@@ -22,15 +22,14 @@ class EntryCache {
 
   // Drops the group's entries at or after the first new index, then adds `entries`. If that would
   // leave a gap, all older entries of the group are dropped too.
-  void Append(RegionId region_id, const std::vector<raft::Entry>& entries);
+  void Append(RegionId region_id, const raft::EntryList& entries);
   // Drops the group's entries up to and including `index`.
   void TruncateTo(RegionId region_id, Index index);
   void Drop(RegionId region_id);
 
   // Returns the entries [low, high), cut once `max_bytes` is passed. Returns fewer if only the
   // first ones are cached, and none if `low` is not.
-  std::vector<raft::Entry> Entries(RegionId region_id, Index low, Index high,
-                                   uint64_t max_bytes) const;
+  raft::EntryList Entries(RegionId region_id, Index low, Index high, uint64_t max_bytes) const;
   std::optional<Term> TermAt(RegionId region_id, Index index) const;
   // Index of the group's first cached entry; nullopt when there is none.
   std::optional<Index> FirstIndex(RegionId region_id) const;

@@ -126,12 +126,11 @@ absl::StatusOr<Term> GroupLog::TermAt(Index index) const {
   return shared_.engine->TermAt(region_id_, index);
 }
 
-absl::StatusOr<std::vector<raft::Entry>> GroupLog::Entries(Index low, Index high,
-                                                           uint64_t max_bytes) const {
+absl::StatusOr<raft::EntryList> GroupLog::Entries(Index low, Index high, uint64_t max_bytes) const {
   CHECK(truncated_.index < low && low < high && high <= last_.index + 1)
       << "region " << region_id_ << ": entries [" << low << ", " << high << ") of ("
       << truncated_.index << ", " << last_.index << "]";
-  std::vector<raft::Entry> entries = shared_.cache->Entries(region_id_, low, high, max_bytes);
+  raft::EntryList entries = shared_.cache->Entries(region_id_, low, high, max_bytes);
   if (!entries.empty()) return entries;
 
   uint64_t bytes = 0;
@@ -169,7 +168,7 @@ bool GroupLog::HasOrFetches(Index low, uint64_t max_bytes) {
 }
 
 std::span<const raft::Entry> GroupLog::FetchedFrom(Index low) const {
-  for (const std::vector<raft::Entry>& entries : fetched_) {
+  for (const raft::EntryList& entries : fetched_) {
     if (entries.front().index <= low && low <= entries.back().index) {
       return std::span(entries).subspan(low - entries.front().index);
     }

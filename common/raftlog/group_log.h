@@ -84,8 +84,7 @@ class GroupLog final : public raft::LogReader {
   Index last_index() const override { return last_.index; }
   absl::StatusOr<Term> TermAt(Index index) const override;
   // Unavailable: entry `low` is not in memory.
-  absl::StatusOr<std::vector<raft::Entry>> Entries(Index low, Index high,
-                                                   uint64_t max_bytes) const override;
+  absl::StatusOr<raft::EntryList> Entries(Index low, Index high, uint64_t max_bytes) const override;
   bool MayReadForApply(Index low) override { return HasOrFetches(low, shared_.apply_read_bytes); }
   uint64_t BytesForFollower(Index low, uint64_t inflight_bytes) override;
   absl::StatusOr<bool> HasConfChange(Index low, Index high) const override {
@@ -136,7 +135,7 @@ class GroupLog final : public raft::LogReader {
   uint64_t accounted_entries_ = 0;
   Fifo<Pending> pending_;    // In the order of submission.
   std::vector<Read> reads_;  // Submitted, and still valid.
-  std::vector<std::vector<raft::Entry>> fetched_;
+  std::vector<raft::EntryList> fetched_;
   CatchUp catch_up_ = CatchUp::kNone;
 };
 

@@ -26,7 +26,7 @@ size_t LogBatch::ByteSize() const {
 
 absl::StatusOr<bool> LogEngine::HasConfChange(RegionId region_id, Index low, Index high) const {
   while (low < high) {
-    ASSIGN_OR_RETURN(const std::vector<raft::Entry> page, Entries(region_id, low, high, kMiB));
+    ASSIGN_OR_RETURN(const raft::EntryList page, Entries(region_id, low, high, kMiB));
     for (const raft::Entry& entry : page) {
       if (entry.type == raft::EntryType::kConfChange) return true;
     }

@@ -29,7 +29,7 @@ struct LogChange {
   // Drops the whole log, which now starts after this position (an installed snapshot, a new child).
   std::optional<raft::EntryId> reset_to;
   // Drops stored entries at or after the first one's index, then appends.
-  std::vector<raft::Entry> entries;
+  raft::EntryList entries;
   std::optional<raft::HardState> hard_state;
   // Drops entries up to and including this position.
   std::optional<raft::EntryId> truncate_to;
@@ -82,9 +82,8 @@ class LogEngine {
 
   // Entries [low, high), cut once `max_bytes` is passed but never empty.
   // OutOfRange: not all of them are stored. DataLoss: a checksum does not match.
-  virtual absl::StatusOr<std::vector<raft::Entry>> Entries(RegionId region_id, Index low,
-                                                           Index high,
-                                                           uint64_t max_bytes) const = 0;
+  virtual absl::StatusOr<raft::EntryList> Entries(RegionId region_id, Index low, Index high,
+                                                  uint64_t max_bytes) const = 0;
   // Raft workers call these two and Load, which the engine on segments answers from memory.
   virtual absl::StatusOr<Term> TermAt(RegionId region_id, Index index) const = 0;
   // Whether one of the entries [low, high) changes the members. Errors as Entries.

@@ -36,7 +36,7 @@ struct LogRead {
 struct FetchedEntries {
   RegionId region_id;
   uint64_t ticket = 0;  // What Submit returned.
-  absl::StatusOr<std::vector<raft::Entry>> entries;
+  absl::StatusOr<raft::EntryList> entries;
   uint64_t bytes = 0;  // To be released.
 };
 

@@ -430,9 +430,8 @@ absl::StatusOr<GroupState> SegmentLogEngine::Load(RegionId region_id) const {
   return index_.Load(region_id);
 }
 
-absl::StatusOr<std::vector<raft::Entry>> SegmentLogEngine::Entries(RegionId region_id, Index low,
-                                                                   Index high,
-                                                                   uint64_t max_bytes) const {
+absl::StatusOr<raft::EntryList> SegmentLogEngine::Entries(RegionId region_id, Index low, Index high,
+                                                          uint64_t max_bytes) const {
   absl::StatusOr<std::vector<EntryPlace>> places;
   std::vector<ReadableSegment> files;
   {
@@ -446,7 +445,7 @@ absl::StatusOr<std::vector<raft::Entry>> SegmentLogEngine::Entries(RegionId regi
     }
   }
   if (!places.ok()) return StopIfDamaged(places.status());
-  std::vector<raft::Entry> entries;
+  raft::EntryList entries;
   entries.reserve(places->size());
   for (size_t first = 0, end = 0; first < files.size(); first = end) {
     while (end < files.size() && files[end].file == files[first].file) ++end;

@@ -64,8 +64,8 @@ class SegmentLogEngine final : public LogEngine {
   absl::Status Probe() override;
   absl::StatusOr<std::map<RegionId, GroupState>> LoadAll() const override;
   absl::StatusOr<GroupState> Load(RegionId region_id) const override;
-  absl::StatusOr<std::vector<raft::Entry>> Entries(RegionId region_id, Index low, Index high,
-                                                   uint64_t max_bytes) const override;
+  absl::StatusOr<raft::EntryList> Entries(RegionId region_id, Index low, Index high,
+                                          uint64_t max_bytes) const override;
   absl::StatusOr<Term> TermAt(RegionId region_id, Index index) const override;
   absl::StatusOr<bool> HasConfChange(RegionId region_id, Index low, Index high) const override;
   void SetFlushPreparation(FlushPreparation preparation) override;

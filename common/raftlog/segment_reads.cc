@@ -20,7 +20,7 @@ uint64_t EndOf(const EntryPlace& place) { return place.offset + place.StoredByte
 // `data` was read at `offset`.
 absl::Status Decode(std::string_view data, uint64_t offset, const crypt::DataKey* key,
                     RegionId region_id, Index index, std::span<const EntryPlace> places,
-                    std::vector<raft::Entry>& entries) {
+                    raft::EntryList& entries) {
   for (const EntryPlace& place : places) {
     const std::string_view stored =
         data.substr(std::min(place.offset - offset, data.size()), place.StoredBytes());
@@ -52,7 +52,7 @@ size_t CountClose(std::span<const EntryPlace> places) {
 }  // namespace
 
 absl::Status ReadEntries(const ReadableSegment& segment, RegionId region_id, Index low,
-                         std::span<const EntryPlace> places, std::vector<raft::Entry>& entries) {
+                         std::span<const EntryPlace> places, raft::EntryList& entries) {
   std::string data;
   while (!places.empty()) {
     const std::span<const EntryPlace> close = places.first(CountClose(places));

@@ -24,7 +24,7 @@ struct ReadableSegment {
 // Appends the group's entries from `low` on to `entries`; all `places` are in `segment`. DataLoss:
 // one does not match its checksum.
 absl::Status ReadEntries(const ReadableSegment& segment, RegionId region_id, Index low,
-                         std::span<const EntryPlace> places, std::vector<raft::Entry>& entries);
+                         std::span<const EntryPlace> places, raft::EntryList& entries);
 
 // Fills in the payloads of the remainders of `segment`, which has `file_bytes`. Errors as above.
 absl::Status ReadRemainders(const ReadableSegment& segment, uint64_t file_bytes,

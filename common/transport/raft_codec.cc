@@ -36,7 +36,7 @@ void EncodeId(const raft::EntryId& id, wire::EntryId* out) {
 
 raft::EntryId DecodeId(const wire::EntryId& in) { return {Term(in.term()), Index(in.index())}; }
 
-void EncodeEntries(const std::vector<raft::Entry>& entries,
+void EncodeEntries(const raft::EntryList& entries,
                    google::protobuf::RepeatedPtrField<wire::Entry>* out) {
   out->Reserve(static_cast<int>(entries.size()));
   for (const raft::Entry& entry : entries) {
@@ -49,9 +49,8 @@ void EncodeEntries(const std::vector<raft::Entry>& entries,
   }
 }
 
-absl::StatusOr<std::vector<raft::Entry>> DecodeEntries(
-    google::protobuf::RepeatedPtrField<wire::Entry>* in) {
-  std::vector<raft::Entry> entries;
+absl::StatusOr<raft::EntryList> DecodeEntries(google::protobuf::RepeatedPtrField<wire::Entry>* in) {
+  raft::EntryList entries;
   entries.reserve(in->size());
   for (wire::Entry& from : *in) {
     if (!wire::EntryType_IsValid(from.type())) {
@@ -388,7 +387,7 @@ size_t EnvelopeBytes(const net::Envelope& envelope) {
   constexpr size_t kFixedBytes = 64;
   constexpr size_t kEntryBytes = 24;
   size_t bytes = kFixedBytes + envelope.context.size();
-  const auto add_entries = [&bytes](const std::vector<raft::Entry>& entries) {
+  const auto add_entries = [&bytes](const raft::EntryList& entries) {
     for (const raft::Entry& entry : entries) bytes += kEntryBytes + entry.data.size();
   };
   if (const auto* append = std::get_if<raft::AppendRequest>(&envelope.message.body)) {

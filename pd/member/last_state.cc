@@ -102,7 +102,7 @@ absl::Status ApplyWholeLog(engine::KvEngine& engine, const raftlog::LogEngine& l
   OwnBatch batch(&engine);
   Index next(applied->index() + 1);
   while (next <= log->last.index) {
-    ASSIGN_OR_RETURN(const std::vector<raft::Entry> entries,
+    ASSIGN_OR_RETURN(const raft::EntryList entries,
                      log_engine.Entries(kMetaGroup, next, log->last.index + 1, kMaxBytesAtATime));
     for (const raft::Entry& entry : entries) RETURN_IF_ERROR(ApplyEntry(entry, machine, batch));
     next = entries.back().index + 1;

@@ -73,7 +73,7 @@ class Forcing {
 void AppendLoss(const RevivalOrder& order, Term term, Index last, raftlog::LogChange& change) {
   multiraft::CommandFrameBuilder frame;
   frame.Add(EncodeRecordLoss(order.range, order.lost_at));
-  change.entries.push_back({term, last + 1, raft::EntryType::kNormal, Bytes(frame.Take())});
+  change.entries.push_back({term, last + 1, raft::EntryType::kNormal, frame.Take()});
   change.hard_state = {term, order.peer_id, last + 1};
 }
 

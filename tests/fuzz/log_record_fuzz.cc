@@ -73,7 +73,7 @@ void ReadFrame(std::string_view data) {
   std::string_view command;
   while (reader.Next(command)) builder.Add(command);
   if (!reader.status().ok()) return;
-  const std::string frame = builder.Take();
+  const std::string frame(builder.Take().view());
   multiraft::CommandFrameReader again(frame);
   while (again.Next(command)) {
   }
@@ -157,7 +157,7 @@ class LogRecordTarget final : public FuzzTarget {
             "\1record",
             "\2entry",
             "\6\3abc",
-            "\3" + frame.Take(),
+            "\3" + std::string(frame.Take().view()),
             "\4" + std::string(raft::EncodeConfChange(change).view()),
             "\5\3abc\xff\xff\xff\xff\xff\xff\xff\xff\xff\1"};
   }

@@ -170,8 +170,8 @@ class Node {
     }
     return change;
   }
-  std::vector<raft::Entry> AnyEntries(Index after) {
-    std::vector<raft::Entry> entries(in_->Below(4));
+  raft::EntryList AnyEntries(Index after) {
+    raft::EntryList entries(in_->Below(4));
     for (raft::Entry& entry : entries) {
       entry.index = ++after;
       entry.term = AnyTerm();

@@ -119,11 +119,10 @@ absl::StatusOr<GroupState> MemoryLogEngine::Load(RegionId region_id) const {
   return StateOf(region_id, it->second);
 }
 
-absl::StatusOr<std::vector<raft::Entry>> MemoryLogEngine::Entries(RegionId region_id, Index low,
-                                                                  Index high,
-                                                                  uint64_t max_bytes) const {
+absl::StatusOr<raft::EntryList> MemoryLogEngine::Entries(RegionId region_id, Index low, Index high,
+                                                         uint64_t max_bytes) const {
   MutexLock lock(mutex_);
-  std::vector<raft::Entry> found;
+  raft::EntryList found;
   const auto group = visible_.find(region_id);
   uint64_t bytes = 0;
   for (Index index = low; index < high; ++index) {
@@ -148,7 +147,7 @@ absl::StatusOr<Term> MemoryLogEngine::TermAt(RegionId region_id, Index index) co
       return group->second.truncated.term;
     }
   }
-  const absl::StatusOr<std::vector<raft::Entry>> entry = Entries(region_id, index, index + 1, 0);
+  const absl::StatusOr<raft::EntryList> entry = Entries(region_id, index, index + 1, 0);
   if (!entry.ok()) return entry.status();
   return entry->front().term;
 }

@@ -24,8 +24,8 @@ class MemoryLogEngine final : public LogEngine {
   absl::Status Write(const LogBatch& batch) override;
   absl::StatusOr<std::map<RegionId, GroupState>> LoadAll() const override;
   absl::StatusOr<GroupState> Load(RegionId region_id) const override;
-  absl::StatusOr<std::vector<raft::Entry>> Entries(RegionId region_id, Index low, Index high,
-                                                   uint64_t max_bytes) const override;
+  absl::StatusOr<raft::EntryList> Entries(RegionId region_id, Index low, Index high,
+                                          uint64_t max_bytes) const override;
   absl::StatusOr<Term> TermAt(RegionId region_id, Index index) const override;
   // Runs in the Write that makes it `flush_at_bytes` since the last time; no caller waits for
   // `done`.

@@ -126,7 +126,7 @@ void Node::Persist(const raft::LogAppend& append) {
   log_.insert(log_.end(), append.entries.begin(), append.entries.end());
 }
 
-void Node::Apply(const std::vector<raft::Entry>& entries) {
+void Node::Apply(const raft::EntryList& entries) {
   if (role_ == Role::kLeader) {
     outputs_.narrate("committed " + EntryRange(entries.front().index, entries.back().index));
   }
@@ -196,9 +196,8 @@ absl::StatusOr<Term> Node::TermAt(Index index) const {
   return index == Index(0) ? Term(0) : log_[index.value() - 1].term;
 }
 
-absl::StatusOr<std::vector<raft::Entry>> Node::Entries(Index low, Index high,
-                                                       uint64_t max_bytes) const {
-  std::vector<raft::Entry> entries;
+absl::StatusOr<raft::EntryList> Node::Entries(Index low, Index high, uint64_t max_bytes) const {
+  raft::EntryList entries;
   uint64_t bytes = 0;
   for (Index index = low; index < high; ++index) {
     const raft::Entry& entry = log_[index.value() - 1];

@@ -53,13 +53,12 @@ class Node final : private raft::LogReader {
   raft::EntryId truncated() const override { return {}; }
   Index last_index() const override { return Index(log_.size()); }
   absl::StatusOr<Term> TermAt(Index index) const override;
-  absl::StatusOr<std::vector<raft::Entry>> Entries(Index low, Index high,
-                                                   uint64_t max_bytes) const override;
+  absl::StatusOr<raft::EntryList> Entries(Index low, Index high, uint64_t max_bytes) const override;
   absl::StatusOr<raft::Snapshot> SnapshotFor(PeerId to, Index min_index) override;
 
   void HandleReadys();
   void Persist(const raft::LogAppend& append);
-  void Apply(const std::vector<raft::Entry>& entries);
+  void Apply(const raft::EntryList& entries);
   void OnRoleOrTermChanged(raft::Role old_role, Term old_term);
   void NarrateResponse(const raft::Message& response);
   void DrawTimeout();

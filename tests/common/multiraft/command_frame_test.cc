@@ -22,7 +22,7 @@ TEST(CommandFrame, HoldsCommandsInOrder) {
   EXPECT_TRUE(builder.empty());
   const std::vector<std::string> commands = {"put a", "", std::string(300, 'x'), "put b"};
   for (const std::string& command : commands) builder.Add(command);
-  const std::string frame = builder.Take();
+  const std::string frame(builder.Take().view());
   EXPECT_TRUE(builder.empty());
   absl::Status status;
   EXPECT_EQ(ReadAll(frame, &status), commands);
@@ -33,7 +33,7 @@ TEST(CommandFrame, TellsTheLastCommand) {
   CommandFrameBuilder builder;
   builder.Add("one");
   builder.Add("two");
-  const std::string frame = builder.Take();
+  const std::string frame(builder.Take().view());
   CommandFrameReader reader(frame);
   std::string_view command;
   ASSERT_TRUE(reader.Next(command));
@@ -56,7 +56,7 @@ TEST(CommandFrame, RefusesWhatItDidNotWrite) {
   CommandFrameBuilder builder;
   builder.Add("first");
   builder.Add("second");
-  const std::string frame = builder.Take();
+  const std::string frame(builder.Take().view());
   EXPECT_EQ(ReadAll(std::string_view(frame).substr(0, frame.size() - 1), &status),
             std::vector<std::string>{"first"});
   EXPECT_TRUE(absl::IsDataLoss(status)) << status;

@@ -22,7 +22,7 @@ class MiniCluster {
     std::unique_ptr<RawNode> raw;
     HardState hard_state;
     Index applied;
-    std::vector<Entry> entries;  // Applied ones.
+    EntryList entries;  // Applied ones.
     std::vector<ReadState> reads;
     std::vector<ReadId> dropped;
   };

@@ -124,7 +124,7 @@ TEST_F(RaftLogTest, StableToIgnoresWhatWasReplaced) {
   log.MaybeAppend({Term(2), Index(8)}, {At(4, 9)}, Index(5));
   log.StableTo({Term(3), Index(9)});
   EXPECT_EQ(log.unstable().offset(), Index(9));
-  EXPECT_EQ(log.unstable().NewEntries(), (std::vector<Entry>{At(4, 9)}));
+  EXPECT_EQ(log.unstable().NewEntries(), (EntryList{At(4, 9)}));
 }
 
 TEST_F(RaftLogTest, ASnapshotReplacesTheLog) {

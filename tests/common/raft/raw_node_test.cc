@@ -451,7 +451,7 @@ TEST(RawNodeTest, AnAnswerToARoundThatIsStillToComeIsIgnored) {
 }
 
 TEST(RawNodeTest, AForwardedProposalIsTakenOnlyWhereTheyAreForwarded) {
-  const auto forward = [](bool forwards, std::vector<Entry> entries) {
+  const auto forward = [](bool forwards, EntryList entries) {
     Config config;
     config.dialect.forward_proposals = forwards;
     MiniCluster cluster(3, config);

@@ -17,7 +17,7 @@ using ::testing::IsEmpty;
 constexpr RegionId kOne{1};
 constexpr RegionId kTwo{2};
 
-std::vector<raft::Entry> EntriesOf(uint64_t term, uint64_t first, uint64_t last) {
+raft::EntryList EntriesOf(uint64_t term, uint64_t first, uint64_t last) {
   return Append(kOne, term, first, last).entries;
 }
 

@@ -69,7 +69,7 @@ class GroupLogTest : public ::testing::Test {
     Write(log_->Submit(append));
     log_->OnPersisted(append.token);
   }
-  std::vector<raft::Entry> Read(uint64_t low, uint64_t high, uint64_t max_bytes = UINT64_MAX) {
+  raft::EntryList Read(uint64_t low, uint64_t high, uint64_t max_bytes = UINT64_MAX) {
     if (!log_->MayReadForApply(Index(low))) {
       Fetch();
       EXPECT_TRUE(Deliver().ok());
@@ -77,7 +77,7 @@ class GroupLogTest : public ::testing::Test {
     const auto entries = log_->Entries(Index(low), Index(high), max_bytes);
     log_->DropFetched();
     EXPECT_TRUE(entries.ok()) << entries.status();
-    return entries.value_or(std::vector<raft::Entry>{});
+    return entries.value_or(raft::EntryList{});
   }
 
   MemoryLogEngine engine_;

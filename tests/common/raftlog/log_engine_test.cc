@@ -89,7 +89,7 @@ TEST_P(LogEngineTest, WhatIsWrittenIsThereAfterARestart) {
     EXPECT_EQ(Load(kOne).last, one.last);
     EXPECT_THAT(Terms(kOne, 2, 4), ElementsAre(Term(3), Term(3)));
     EXPECT_EQ(engine().Entries(kOne, Index(4), Index(5), 0).value(),
-              std::vector<raft::Entry>{MakeEntry(3, 4)});
+              raft::EntryList{MakeEntry(3, 4)});
     if (restart == 1) subject_->Compact();
     subject_->Restart();
   }

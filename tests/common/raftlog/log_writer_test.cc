@@ -38,8 +38,8 @@ class CountingEngine final : public LogEngine {
   absl::StatusOr<GroupState> Load(RegionId region_id) const override {
     return memory.Load(region_id);
   }
-  absl::StatusOr<std::vector<raft::Entry>> Entries(RegionId region_id, Index low, Index high,
-                                                   uint64_t max_bytes) const override {
+  absl::StatusOr<raft::EntryList> Entries(RegionId region_id, Index low, Index high,
+                                          uint64_t max_bytes) const override {
     return memory.Entries(region_id, low, high, max_bytes);
   }
   absl::StatusOr<Term> TermAt(RegionId region_id, Index index) const override {

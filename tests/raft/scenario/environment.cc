@@ -148,7 +148,7 @@ absl::Status Environment::Write(Node& node, const LogAppend& append) {
   return absl::OkStatus();
 }
 
-absl::Status Environment::Apply(Node& node, const std::vector<Entry>& entries) {
+absl::Status Environment::Apply(Node& node, const EntryList& entries) {
   std::string data(node.state.data.view());
   for (const Entry& entry : entries) {
     // Handed out before a snapshot that was written meanwhile and holds it already.
@@ -232,7 +232,7 @@ absl::Status Environment::ProcessApply(Node& node) {
     narrate_("nothing to apply");
     return absl::OkStatus();
   }
-  std::vector<Entry> entries = std::move(node.apply_work.front());
+  EntryList entries = std::move(node.apply_work.front());
   node.apply_work.pop_front();
   Ready shown;
   shown.committed = entries;

@@ -46,7 +46,7 @@ struct Node {
   std::unique_ptr<RawNode> raw;
   Snapshot state;  // The latest applied one; its data is all payloads, one after the other.
   std::deque<LogAppend> append_work;
-  std::deque<std::vector<Entry>> apply_work;
+  std::deque<EntryList> apply_work;
 };
 
 class Environment {
@@ -78,7 +78,7 @@ class Environment {
 
  private:
   absl::Status Write(Node& node, const LogAppend& append);
-  absl::Status Apply(Node& node, const std::vector<Entry>& entries);
+  absl::Status Apply(Node& node, const EntryList& entries);
   void Send(std::vector<Message> messages);
   void DeliverOne(Node& node, InFlight in_flight);
   absl::StatusOr<bool> StabilizeOnce(const std::vector<Node*>& nodes);

@@ -7,7 +7,7 @@
 
 namespace flotilla::raft::scenario {
 
-void MemoryLog::Append(const std::vector<Entry>& entries) {
+void MemoryLog::Append(const EntryList& entries) {
   for (const Entry& entry : entries) {
     if (entry.index <= truncated_.index) continue;
     CHECK_LE(entry.index, last_index() + 1) << "a gap before the appended entry";
@@ -45,10 +45,9 @@ absl::StatusOr<Term> MemoryLog::TermAt(Index index) const {
   return entries_[index - first_index()].term;
 }
 
-absl::StatusOr<std::vector<Entry>> MemoryLog::Entries(Index low, Index high,
-                                                      uint64_t max_bytes) const {
+absl::StatusOr<EntryList> MemoryLog::Entries(Index low, Index high, uint64_t max_bytes) const {
   CHECK(first_index() <= low && low < high && high <= last_index() + 1);
-  std::vector<Entry> out;
+  EntryList out;
   uint64_t bytes = 0;
   for (Index index = low; index < high; ++index) {
     const Entry& entry = entries_[index - first_index()];

@@ -21,7 +21,7 @@ class MemoryLog final : public LogReader {
   // --- Writes ---
   // Entries at or after the first one's index are dropped first; what is truncated already is
   // skipped.
-  void Append(const std::vector<Entry>& entries);
+  void Append(const EntryList& entries);
   // FailedPrecondition when a snapshot at that index or later was restored before.
   absl::Status Restore(const SnapshotMeta& meta);
   // Drops the entries up to and including `index`. FailedPrecondition when they are gone already or
@@ -32,19 +32,18 @@ class MemoryLog final : public LogReader {
   EntryId truncated() const override { return truncated_; }
   Index last_index() const override { return truncated_.index + entries_.size(); }
   absl::StatusOr<Term> TermAt(Index index) const override;
-  absl::StatusOr<std::vector<Entry>> Entries(Index low, Index high,
-                                             uint64_t max_bytes) const override;
+  absl::StatusOr<EntryList> Entries(Index low, Index high, uint64_t max_bytes) const override;
   absl::StatusOr<Snapshot> SnapshotFor(PeerId to, Index min_index) override {
     return snapshots_(to, min_index);
   }
 
-  const std::vector<Entry>& entries() const { return entries_; }
+  const EntryList& entries() const { return entries_; }
 
  private:
   SnapshotSource snapshots_;
   EntryId truncated_;
   Index restored_;  // The snapshot that was restored last.
-  std::vector<Entry> entries_;
+  EntryList entries_;
 };
 
 }  // namespace flotilla::raft::scenario

@@ -133,7 +133,7 @@ void Simulation::MakeRequests(Host& host) {
   const bool leads = raw.role() == Role::kLeader;
   const bool rests = now_ < resting_until_;
   if (!rests && (leads || random_.Chance(0.1)) && random_.Chance(options_.propose)) {
-    std::vector<Bytes> payloads;
+    Payloads payloads;
     for (uint64_t i = random_.Between(1, 3); i > 0; --i) {
       payloads.emplace_back(std::to_string(next_payload_++) +
                             std::string(random_.Uniform(20), '.'));

@@ -53,7 +53,7 @@ struct Host {
   AppState app;
   std::deque<LogAppend> writing;
   std::deque<WriteAck> acks;
-  std::deque<std::vector<Entry>> applying;
+  std::deque<EntryList> applying;
   bool drive_pending = false;
   Time disk_free_at = 0;
   Time ack_free_at = 0;

@@ -145,14 +145,14 @@ void Simulation::FinishAck(Host& host) {
 }
 
 void Simulation::FinishApply(Host& host) {
-  std::vector<Entry> entries = std::move(host.applying.front());
+  EntryList entries = std::move(host.applying.front());
   host.applying.pop_front();
   Apply(host, entries);
   host.raw->OnApplied(entries.back().index);
   AfterStep(host);
 }
 
-void Simulation::Apply(Host& host, const std::vector<Entry>& entries) {
+void Simulation::Apply(Host& host, const EntryList& entries) {
   for (const Entry& entry : entries) {
     // Handed out before a snapshot that was installed meanwhile.
     if (entry.index <= host.app.at.index) continue;

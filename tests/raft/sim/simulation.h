@@ -80,7 +80,7 @@ class Simulation {
   void FinishWrites(Host& host);
   void FinishAck(Host& host);
   void FinishApply(Host& host);
-  void Apply(Host& host, const std::vector<Entry>& entries);
+  void Apply(Host& host, const EntryList& entries);
   void TakeOutcomes(Host& host, const Ready& ready);
   void StepSelf(Host& host, std::vector<Message> to_self, const PersistToken& token);
 

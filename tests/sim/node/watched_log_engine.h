@@ -32,8 +32,8 @@ class WatchedLogEngine final : public raftlog::LogEngine {
   absl::StatusOr<raftlog::GroupState> Load(RegionId region_id) const override {
     return Checked(log_->Load(region_id));
   }
-  absl::StatusOr<std::vector<raft::Entry>> Entries(RegionId region_id, Index low, Index high,
-                                                   uint64_t max_bytes) const override {
+  absl::StatusOr<raft::EntryList> Entries(RegionId region_id, Index low, Index high,
+                                          uint64_t max_bytes) const override {
     return Checked(log_->Entries(region_id, low, high, max_bytes));
   }
   absl::StatusOr<Term> TermAt(RegionId region_id, Index index) const override {

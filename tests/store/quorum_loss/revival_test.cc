@@ -148,7 +148,7 @@ class NextLogChangeTest : public ::testing::Test {
     EXPECT_TRUE(change.ok()) << change.status();
     multiraft::CommandFrameBuilder loss;
     loss.Add(EncodeRecordLoss({"", "m"}, kLostAt));
-    EXPECT_EQ(change->entries.back().data.view(), loss.Take()) << "each step may be the last";
+    EXPECT_EQ(change->entries.back().data, loss.Take()) << "each step may be the last";
     return *change;
   }
 
