@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "absl/container/flat_hash_map.h"
+#include "absl/container/btree_map.h"
 #include "common/base/check.h"
 #include "common/base/log.h"
 #include "common/net/region_shard.h"
@@ -241,7 +241,8 @@ void GrpcTransport::Send(net::Envelope envelope) {
 
 // A stream that is woken for the first message would send it alone.
 void GrpcTransport::SendAll(std::vector<net::Envelope>& envelopes) {
-  absl::flat_hash_map<std::pair<StoreId, Lane>, std::shared_ptr<Link>> used;
+  // Streams are woken in a fixed order, so that a simulation repeats.
+  absl::btree_map<std::pair<StoreId, Lane>, std::shared_ptr<Link>> used;
   for (net::Envelope& envelope : envelopes) {
     CHECK(envelope.to_store != shared_->options.store_id);
     const Lane lane = LaneOf(envelope);
