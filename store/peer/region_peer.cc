@@ -400,6 +400,7 @@ void RegionPeer::OnMembershipQuestion(PeerId peer, StoreId store) {
 void RegionPeer::OnStop() {
   published_->leader = 0;
   published_->ready_term = 0;
+  if (leads()) env_.index->NoteChange(self_.region_id);
   // A destroyed peer keeps its range until its data are deleted.
   if (!destroying_) snapshots_.OnStop();
 }

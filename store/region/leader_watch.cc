@@ -9,9 +9,8 @@ namespace flotilla::store {
 void LeaderWatch::PassOnWrites() {
   index_->changes().PassOnWrites([this](RegionId region_id) {
     const RegionViewPtr view = index_->Find(region_id);
-    if (view == nullptr || !view->IsLedHere()) return false;
-    view->peer->traffic.mark.Clear();
-    return true;
+    if (view != nullptr && view->IsLedHere()) view->peer->traffic.mark.Clear();
+    return view != nullptr;
   });
 }
 

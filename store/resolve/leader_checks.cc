@@ -44,10 +44,9 @@ void LeaderChecks::Answer(const CheckLeadersRequest& request,
 // The replicas of a roster that is dropped or replaced keep its last safe timestamp.
 LeaderChecks::Roster* LeaderChecks::Continue(const CheckLeadersRequest::Quiet& quiet) {
   const StoreId from(quiet.from_store_id());
-  if (quiet.previous_round() == 0) rosters_[from] = {};
-  const auto at = rosters_.find(from);
-  if (at == rosters_.end() || at->second.round != quiet.previous_round()) return nullptr;
-  Roster& roster = at->second;
+  Roster& roster = rosters_[from];
+  if (quiet.previous_round() == 0 && quiet.round() > roster.round) roster = {};
+  if (roster.round != quiet.previous_round()) return nullptr;
   roster.round = quiet.round();
   roster.missed_rounds = 0;
   for (const uint64_t region_id : quiet.left()) Remove(roster, RegionId(region_id));

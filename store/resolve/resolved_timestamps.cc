@@ -231,7 +231,8 @@ void ResolvedTimestamps::AddTo(Requests& requests, const Candidate& candidate) c
     leader.set_region_id(view.region.id().value());
     leader.set_term(candidate.state.term);
     leader.set_version(view.region.version());
-    leader.set_applied_index(reached.index);
+    // The mark may be one of an earlier leader, while later timestamps need the present index.
+    leader.set_applied_index(candidate.has_become_quiet ? candidate.state.index : reached.index);
     leader.set_safe_ts(reached.safe_ts);
     leader.set_is_quiet(candidate.has_become_quiet);
   }
@@ -272,8 +273,10 @@ void ResolvedTimestamps::OnConfirmed(StoreId store_id, const std::vector<RegionI
 void ResolvedTimestamps::Confirm(Candidate& candidate, PeerId peer) {
   candidate.confirmed.push_back(peer);
   const raft::ConfState members = candidate.view->region.conf_state();
+  // An outdated view would replace the marks of the present one.
   if (IsMajority(members.voters, candidate.confirmed) &&
-      IsMajority(members.voters_outgoing, candidate.confirmed)) {
+      IsMajority(members.voters_outgoing, candidate.confirmed) &&
+      parts_.index->Find(candidate.view->region.id()) == candidate.view) {
     marks_.Reach(*candidate.view, {std::exchange(candidate.safe_ts, 0), candidate.state.index});
   }
 }

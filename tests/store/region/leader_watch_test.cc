@@ -63,6 +63,13 @@ TEST_F(LeaderWatchTest, WritesOfLeadersReachTheWatchesThatWantThem) {
   EXPECT_EQ(Taken(writes_), "+2");
 }
 
+TEST_F(LeaderWatchTest, AWriteIsNotLostWhileTheEndOfALeadershipIsNotYetNoted) {
+  Taken(writes_);
+  leader_->BeginApplying(1);
+  leader_->leader = 0;
+  EXPECT_EQ(Taken(writes_), "-1");
+}
+
 TEST_F(LeaderWatchTest, AListThatOverflowsLosesNoChange) {
   Taken(views_);
   index_.Remove(RegionId(1));
