@@ -238,7 +238,7 @@ void ResolvedTimestamps::AddTo(Requests& requests, const Candidate& candidate) c
   }
 }
 
-void ResolvedTimestamps::Send(Requests requests) {
+void ResolvedTimestamps::Send(Requests&& requests) {
   for (auto& [store_id, request] : requests) {
     request.set_cluster_id(parts_.cluster_id.value());
     std::vector<RegionId> asked;

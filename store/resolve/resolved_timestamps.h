@@ -103,7 +103,7 @@ class ResolvedTimestamps final : public env::Stage {
   // False: this store does not lead the region now.
   bool Examine(Candidate& candidate, LockCensus& census);
   void AddTo(Requests& requests, const Candidate& candidate) const;
-  void Send(Requests requests);
+  void Send(Requests&& requests);
   void OnConfirmed(StoreId store_id, const std::vector<RegionId>& asked,
                    const txnpb::CheckLeadersResponse& response);
   void Confirm(Candidate& candidate, PeerId peer);
