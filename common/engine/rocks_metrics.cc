@@ -42,8 +42,9 @@ const Figure kFigures[] = {
     {"flotilla_engine_writes_stopped",
      "1: writes are stopped until flushes or compactions catch up", &Properties::kIsWriteStopped,
      false},
+    // The metadata have a cache of their own. RocksDB counts a shared one only once.
     {"flotilla_engine_block_cache_bytes", "Size of the block cache's contents in bytes",
-     &Properties::kBlockCacheUsage, false},
+     &Properties::kBlockCacheUsage, true},
 };
 
 void AddCounters(const RocksStatistics& statistics, const metrics::Labels& labels,
