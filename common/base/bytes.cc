@@ -2,9 +2,12 @@
 
 #include <new>
 
+#include "common/base/check.h"
+
 namespace flotilla {
 
-Bytes::Bytes(std::string_view data) : size_(data.size()) {
+Bytes::Bytes(std::string_view data) : size_(static_cast<uint32_t>(data.size())) {
+  CHECK_LE(data.size(), UINT32_MAX);
   if (data.empty()) return;
   holders_ = new (::operator new(sizeof(Count) + size_)) Count(1);
   data.copy(text(), size_);

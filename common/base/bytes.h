@@ -8,6 +8,7 @@
 
 #include <atomic>
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -34,15 +35,19 @@ inline std::string_view Trimmed(std::string_view text, std::string_view chars) {
 class Bytes {
  public:
   Bytes() = default;
+  // REQUIRES: `data` has less than 4 GiB.
   explicit Bytes(std::string_view data);
-  Bytes(const Bytes& other) : holders_(other.holders_), size_(other.size_) {
+  Bytes(const Bytes& other) : holders_(other.holders_), offset_(other.offset_), size_(other.size_) {
     if (holders_ != nullptr) holders_->fetch_add(1, std::memory_order_relaxed);
   }
   Bytes(Bytes&& other) noexcept
-      : holders_(std::exchange(other.holders_, nullptr)), size_(std::exchange(other.size_, 0)) {}
+      : holders_(std::exchange(other.holders_, nullptr)),
+        offset_(other.offset_),
+        size_(std::exchange(other.size_, 0)) {}
   Bytes& operator=(Bytes other) noexcept {
     std::swap(holders_, other.holders_);
-    std::swap(size_, other.size_);
+    offset_ = other.offset_;
+    size_ = other.size_;
     return *this;
   }
   ~Bytes() {
@@ -52,18 +57,27 @@ class Bytes {
   std::string_view view() const { return empty() ? "" : std::string_view(text(), size_); }
   size_t size() const { return size_; }
   bool empty() const { return size_ == 0; }
+  // The result shares the memory, and keeps all of it alive. REQUIRES: `part` lies within view().
+  Bytes Part(std::string_view part) const {
+    if (part.empty()) return {};
+    Bytes shared = *this;
+    shared.offset_ += static_cast<uint32_t>(part.data() - text());
+    shared.size_ = static_cast<uint32_t>(part.size());
+    return shared;
+  }
 
   friend bool operator==(const Bytes& a, const Bytes& b) { return a.view() == b.view(); }
 
  private:
   using Count = std::atomic<size_t>;
 
-  char* text() const { return reinterpret_cast<char*>(holders_ + 1); }
+  char* text() const { return reinterpret_cast<char*>(holders_ + 1) + offset_; }
   void Release();
 
   // The text follows it in the same allocation.
   Count* holders_ = nullptr;
-  size_t size_ = 0;
+  uint32_t offset_ = 0;
+  uint32_t size_ = 0;
 };
 
 }  // namespace flotilla

@@ -3,6 +3,7 @@
 #ifndef FLOTILLA_COMMON_BASE_CHECK_H_
 #define FLOTILLA_COMMON_BASE_CHECK_H_
 
+#include <memory>
 #include <sstream>
 #include <string>
 #include <string_view>
@@ -14,18 +15,22 @@ namespace flotilla::base {
                             const std::string& message);
 
 // Collects the streamed message of a failed CHECK and aborts when it goes out of scope.
+// Nothing of it is inlined, and its stream is not on the stack, so that a check costs the function
+// around it only a branch.
 class CheckFailure {
  public:
-  CheckFailure(const char* file, int line, const char* condition)
+  [[gnu::cold, gnu::noinline]] CheckFailure(const char* file, int line, const char* condition)
       : file_(file), line_(line), condition_(condition) {}
-  [[noreturn]] ~CheckFailure() { FailCheck(file_, line_, condition_, message_.str()); }
-  std::ostream& stream() { return message_; }
+  [[noreturn, gnu::cold, gnu::noinline]] ~CheckFailure() {
+    FailCheck(file_, line_, condition_, message_->str());
+  }
+  std::ostream& stream() { return *message_; }
 
  private:
   const char* file_;
   int line_;
   const char* condition_;
-  std::ostringstream message_;
+  std::unique_ptr<std::ostringstream> message_ = std::make_unique<std::ostringstream>();
 };
 
 }  // namespace flotilla::base

@@ -44,12 +44,11 @@ void PutVarint64(std::string& out, uint64_t value) {
   out.push_back(static_cast<char>(value));
 }
 
-bool GetVarint64(std::string_view& in, uint64_t& value) {
-  constexpr size_t kMaxBytes = 10;
+bool GetLongVarint64(std::string_view& in, uint64_t& value) {
   uint64_t number = 0;
-  for (size_t i = 0; i < std::min(in.size(), kMaxBytes); ++i) {
+  for (size_t i = 0; i < std::min(in.size(), kMaxVarintBytes); ++i) {
     const auto byte = static_cast<uint8_t>(in[i]);
-    if (i + 1 == kMaxBytes && byte > 1) return false;
+    if (i + 1 == kMaxVarintBytes && byte > 1) return false;
     number |= static_cast<uint64_t>(byte & 0x7F) << (7 * i);
     if ((byte & 0x80) != 0) continue;
     in.remove_prefix(i + 1);
