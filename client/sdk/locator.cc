@@ -15,6 +15,7 @@ namespace {
 constexpr int kMaxLoads = 4;
 // Routes in one answer of PD's: some 20 KB.
 constexpr size_t kMaxPage = 128;
+constexpr size_t kManyRoutes = 64;
 // Longer than any key, and above all of them: the position of the last region.
 constexpr size_t kBeyondKeyBytes = 16 * 1024;
 
@@ -95,6 +96,11 @@ void Locator::StartLoads() {
 
 void Locator::StartLoad(Waiter waiter) {
   metrics_->region_loads.Increment();
+  // A client that has needed many routes will probably need the neighbours of a new one too.
+  if (waiter.reach.regions == 1 && cache_->size() >= kManyRoutes &&
+      !cache_->CanRevive(waiter.key, waiter.before)) {
+    waiter.reach = {.regions = kManyRoutes, .end = {}};
+  }
   if (waiter.reach.regions > 1 && !waiter.before) return StartPage(std::move(waiter));
   const std::string region_key =
       waiter.before && waiter.key.empty() ? Beyond() : codec_.ToRegionKey(waiter.key);

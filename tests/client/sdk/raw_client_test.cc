@@ -189,6 +189,17 @@ TEST_P(RawClientTest, RoutesOfManyRegionsAreAskedByThePage) {
       << "two keys brought two routes each, and no more";
 }
 
+TEST_P(RawClientTest, AClientThatNeedsManyRoutesLoadsThemInPages) {
+  constexpr int kRegions = 640;
+  const auto key = [](int number) { return std::to_string(1000 + number); };
+  for (int i = 1; i < kRegions; ++i) harness_.cluster().Split(key(i));
+  // 277 and 640 have no common factor.
+  for (int i = 0; i < kRegions; ++i) ASSERT_TRUE(harness_.Put(key(i * 277 % kRegions), "v").ok());
+  EXPECT_LT(harness_.cluster().pd_calls("pdpb.PD/GetRegion") +
+                harness_.cluster().pd_calls("pdpb.PD/ScanRegions"),
+            kRegions / 5);
+}
+
 TEST(RawClientLimitsTest, LargeBatchesAreCutByKeysAndBytes) {
   ClientOptions options;
   options.batch_keys = 10;
