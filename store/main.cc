@@ -31,6 +31,8 @@ namespace {
 
 // A drained store exits before process managers kill it.
 constexpr env::Duration kDrainLimit = std::chrono::seconds(8);
+// They take about 120 MiB more.
+constexpr uint64_t kMinBudgetForHugePages = uint64_t{4} << 30;
 
 // Options that change on SIGHUP, perhaps while the store is still starting. Thread-safe.
 class Reloader {
@@ -79,6 +81,9 @@ int Run(int argc, char** argv) {
     }
     return *exit_code;
   }
+  // With thousands of regions, most accesses to memory would miss the CPU's table of pages.
+  if (config.memory.budget_bytes >= kMinBudgetForHugePages)
+    UseHugePages(config.memory.budget_bytes);
   base::LogOptions log;
   log.level = config.live.log_level;
   log.file = config.log.file;

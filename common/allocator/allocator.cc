@@ -3,6 +3,10 @@
 
 #ifdef FLOTILLA_MIMALLOC
 #include <mimalloc.h>
+#include <sys/mman.h>
+
+#include <memory>
+#include <span>
 #endif
 
 namespace flotilla {
@@ -29,10 +33,34 @@ const long usual_delay = [] {
   return mi_option_get(kDelay);
 }();
 
+std::span<char> huge_arena;
+
 }  // namespace
 
-void KeepFreedMemory(bool keeps) { mi_option_set(kDelay, keeps ? usual_delay : 0); }
+// mimalloc's own option for large pages would keep it from ever returning them.
+void UseHugePages(uint64_t bytes) {
+  // Each thread takes its addresses in segments of this size, however little of them it uses.
+  constexpr size_t kSegmentBytes = 64 << 20;
+  constexpr size_t kThreads = 128;
+  const size_t size = (bytes / kSegmentBytes + kThreads) * kSegmentBytes;
+  size_t mapped = size + kSegmentBytes;
+  void* start = mmap(nullptr, mapped, PROT_READ | PROT_WRITE,
+                     MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+  if (start == MAP_FAILED) return;
+  huge_arena = {static_cast<char*>(std::align(kSegmentBytes, size, start, mapped)), size};
+  madvise(huge_arena.data(), size, MADV_HUGEPAGE);
+  mi_manage_os_memory(huge_arena.data(), size, /*is_committed=*/false, /*is_large=*/false,
+                      /*is_zero=*/true, /*numa_node=*/-1);
+}
+
+void KeepFreedMemory(bool keeps) {
+  mi_option_set(kDelay, keeps ? usual_delay : 0);
+  // The kernel would fill up the huge pages of which a part was returned.
+  if (!huge_arena.empty())
+    madvise(huge_arena.data(), huge_arena.size(), keeps ? MADV_HUGEPAGE : MADV_NOHUGEPAGE);
+}
 #else
+void UseHugePages(uint64_t /*bytes*/) {}
 void KeepFreedMemory(bool /*keeps*/) {}
 #endif
 
