@@ -321,7 +321,7 @@ PdSync::Parts StoreCore::PartsOfSync() {
       .on_others_lack_cpu = [this](bool lack) { splits_.load.cpu().OnOthers(lack); },
       .gc_report = [this] { return txns_.gc().Report(); },
       .on_gc_orders = [this](const auto& orders) { return txns_.gc().Follow(orders); },
-      .safe_ts = [this](const RegionView& view) { return txns_.SafeTs(view); }};
+      .safe_ts = [this] { return txns_.LowestSafeTs(); }};
 }
 
 absl::StatusOr<std::unique_ptr<StoreCore>> StoreCore::Open(const StoreCoreOptions& options,

@@ -60,6 +60,7 @@ class Transactions {
   GarbageCollection& gc() { return gc_; }
   const ReadGuard& guard() const { return guard_; }
   txn::Timestamp SafeTs(const RegionView& view) const { return resolved_.SafeTs(view); }
+  txn::Timestamp LowestSafeTs() { return resolved_.LowestSafeTs(); }
 
  private:
   void Detect(const txnpb::DetectRequest& request, txnpb::DetectResponse* response, rpc::Done done);

@@ -105,6 +105,8 @@ void FeedApi::Read(const feed::v1::ReadRequest& request, feed::v1::ReadResponse*
     auto job = ChangeJob::Open({&request, response, &snapshot, &read.ranges, store_.codec,
                                 store_.clock->WallMillis(), recent_bytes_});
     if (had_none && waker_ != nullptr) waker_->Wake();
+    MutexLock lock(aging_.mutex);
+    aging_.regions.insert(snapshot.view().region.id());
     return job;
   };
   parts_.txn->Read(request, response, std::move(count), prepare, open);
@@ -213,6 +215,14 @@ void FeedApi::Sweep(env::Instant now) {
   std::erase_if(waiters_, [](const auto& entry) { return entry.second.empty(); });
 }
 
+void FeedApi::AgeRecentWrites() {
+  MutexLock lock(aging_.mutex);
+  std::erase_if(aging_.regions, [this](RegionId region_id) {
+    const RegionViewPtr view = parts_.index->Find(region_id);
+    return view == nullptr || !view->peer->recent.Age();
+  });
+}
+
 bool FeedApi::RunOnce() {
   std::vector<Waiter> arrived;
   arrived_.TakeAll(arrived);
@@ -236,9 +246,9 @@ bool FeedApi::RunOnce() {
     next_sweep_ = now + kWaitSweepInterval;
     Sweep(now);
   }
-  if (now >= next_aging_ && recent_bytes_->load() != 0) {
-    next_aging_ = now + kAgingInterval;
-    for (const RegionViewPtr& view : parts_.index->All()) view->peer->recent.Age();
+  if (now >= aging_.next && recent_bytes_->load() != 0) {
+    aging_.next = now + kAgingInterval;
+    AgeRecentWrites();
   }
   return false;
 }
@@ -246,7 +256,7 @@ bool FeedApi::RunOnce() {
 std::optional<env::Instant> FeedApi::next_deadline() const {
   if (!unexamined_.empty()) return next_examination_;
   if (!waiters_.empty()) return next_sweep_;
-  return recent_bytes_->load() == 0 ? std::nullopt : std::optional(next_aging_);
+  return recent_bytes_->load() == 0 ? std::nullopt : std::optional(aging_.next);
 }
 
 void FeedApi::Stop() {

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "common/base/fair_shares.h"
+#include "common/base/mutex.h"
 #include "common/env/inbox.h"
 #include "common/env/stage.h"
 #include "common/metrics/registry.h"
@@ -78,6 +79,7 @@ class FeedApi final : public env::Stage {
   void Sweep(env::Instant now);
   std::function<void()> CallBackFor(RegionId region_id);
   void End(Waiter& waiter);
+  void AgeRecentWrites();
 
   const KvDependencies store_;
   const Parts parts_;
@@ -94,7 +96,12 @@ class FeedApi final : public env::Stage {
   std::atomic<bool> is_stopped_{false};
   env::Instant next_examination_;
   env::Instant next_sweep_;
-  env::Instant next_aging_;
+  struct {
+    env::Instant next;
+    Mutex mutex;
+    // The regions that may keep recent writes.
+    std::set<RegionId> regions ABSL_GUARDED_BY(mutex);
+  } aging_;
   metrics::Counter& events_;
   const metrics::Source figures_;
 };

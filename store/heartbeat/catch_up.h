@@ -38,7 +38,7 @@ class CatchUp {
       if (!left_ || left_->contains(id) || index_->Find(RegionId(id)) == nullptr) left.insert(id);
     }
     count_ = left.size();
-    if (asked_at < start_ + kReportDelay && !index_->All().empty()) return;
+    if (asked_at < start_ + kReportDelay && index_->size() > 0) return;
     is_done_ = left.empty();
     left_ = std::move(left);
   }

@@ -70,14 +70,7 @@ void PdSync::Ask(uint64_t refused_version) {
     for (registry::v1::HotKey& key : parts_.hot_keys()) *request.add_hot_keys() = std::move(key);
   }
   if (parts_.lacks_cpu) request.set_lacks_cpu(parts_.lacks_cpu());
-  if (parts_.safe_ts) {
-    uint64_t min = UINT64_MAX;
-    for (const KeyRange& range : parts_.codec->TxnSpace()) {
-      for (const RegionViewPtr& view : parts_.index->Overlapping(range))
-        min = std::min(min, parts_.safe_ts(*view));
-    }
-    request.set_safe_ts(min);
-  }
+  if (parts_.safe_ts) request.set_safe_ts(parts_.safe_ts());
   if (parts_.gc_report) *request.mutable_gc() = parts_.gc_report();
   parts_.pd->CallMethod<registry::v1::SyncRequest, registry::v1::SyncResponse>(
       "flotilla.registry.v1.StoreRegistry/Sync", std::move(request),

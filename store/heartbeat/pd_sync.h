@@ -59,8 +59,8 @@ class PdSync final : public PdPoller {
     // Both or neither. If the second returns true, the next report is sent sooner.
     std::function<gc::v1::Report()> gc_report = nullptr;
     std::function<bool(const gc::v1::Orders&)> on_gc_orders = nullptr;
-    // Returns the safe timestamp of one replica, or 0 if it is not known now. May be empty.
-    std::function<uint64_t(const RegionView&)> safe_ts = nullptr;
+    // Returns the lowest safe timestamp of the replicas; 0 if one is not known. May be empty.
+    std::function<uint64_t()> safe_ts = nullptr;
   };
   explicit PdSync(const Parts& parts)
       : PdPoller("pd-sync", parts.clock, kInterval),

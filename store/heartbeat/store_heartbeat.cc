@@ -11,8 +11,18 @@
 namespace flotilla::store {
 namespace {
 
-// Totals shrink when a region leaves: then what it had counted is not known any more.
-uint64_t Since(uint64_t now, uint64_t before) { return now > before ? now - before : 0; }
+void AddNewTraffic(PeerTraffic& traffic, pdpb::StoreStats& stats) {
+  traffic.mark.ClearTraffic();
+  const auto since = [](uint64_t now, uint64_t& before) {
+    return now - std::exchange(before, now);
+  };
+  auto& reported = traffic.reported;
+  stats.set_bytes_written(stats.bytes_written() +
+                          since(traffic.bytes_written, reported.bytes_written));
+  stats.set_keys_written(stats.keys_written() + since(traffic.keys_written, reported.keys_written));
+  stats.set_bytes_read(stats.bytes_read() + since(traffic.bytes_read, reported.bytes_read));
+  stats.set_keys_read(stats.keys_read() + since(traffic.AllKeysRead(), reported.keys_read));
+}
 
 absl::Status Superseded(const PositionReport::Start& start, uint64_t by) {
   return absl::FailedPreconditionError(absl::StrCat(
@@ -143,29 +153,18 @@ void StoreHeartbeat::SettleTime(env::AdjustedClock& time) {
 }
 
 void StoreHeartbeat::Send() {
-  pdpb::StoreStats totals;
-  uint32_t regions = 0;
-  for (const RegionViewPtr& view : index_->All()) {
-    const PeerTraffic& traffic = view->peer->traffic;
-    totals.set_bytes_written(totals.bytes_written() + traffic.bytes_written.load());
-    totals.set_keys_written(totals.keys_written() + traffic.keys_written.load());
-    totals.set_bytes_read(totals.bytes_read() + traffic.bytes_read.load());
-    totals.set_keys_read(totals.keys_read() + traffic.AllKeysRead());
-    ++regions;
-  }
   const int64_t now_seconds = clock_->WallMillis() / 1000;
   pdpb::StoreStats stats;
   stats.set_store_id(store_id_.value());
-  stats.set_region_count(regions);
+  stats.set_region_count(static_cast<uint32_t>(index_->size()));
   stats.set_start_time(static_cast<uint32_t>(started_ms_ / 1000));
-  stats.set_bytes_written(Since(totals.bytes_written(), sent_.bytes_written()));
-  stats.set_keys_written(Since(totals.keys_written(), sent_.keys_written()));
-  stats.set_bytes_read(Since(totals.bytes_read(), sent_.bytes_read()));
-  stats.set_keys_read(Since(totals.keys_read(), sent_.keys_read()));
+  for (const RegionId region_id : index_->changes().TakeTraffic()) {
+    if (const RegionViewPtr view = index_->Find(region_id))
+      AddNewTraffic(view->peer->traffic, stats);
+  }
   stats.mutable_interval()->set_start_timestamp(static_cast<uint64_t>(sent_seconds_));
   stats.mutable_interval()->set_end_timestamp(static_cast<uint64_t>(now_seconds));
   disk_usage_(stats);
-  sent_ = totals;
   sent_seconds_ = now_seconds;
   pd_->StoreHeartbeat(stats, [on_removed = options_.on_removed](
                                  absl::StatusOr<pdpb::StoreHeartbeatResponse> response) {

@@ -102,7 +102,6 @@ class StoreHeartbeat final : public env::Stage {
   const std::shared_ptr<Pings> pings_ = std::make_shared<Pings>();
   int64_t sent_seconds_;
   // Totals of all regions as of the last heartbeat.
-  pdpb::StoreStats sent_;
 };
 
 // The stage that reports to PD how far this store's log is durable, so that PD can recognize an

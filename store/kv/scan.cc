@@ -185,6 +185,7 @@ void MeteredScan::Count() {
   const Extent read = extent();
   traffic_.scans.fetch_add(1, std::memory_order_relaxed);
   traffic_.keys_scanned.fetch_add(read.rows, std::memory_order_relaxed);
+  traffic_.mark.SetTraffic();
   traffic_.bytes_read.fetch_add(read.bytes, std::memory_order_relaxed);
   if (!sampled_start_.has_value()) return;
   LoadSample sample{.key = *sampled_start_, .last_key = *sampled_start_, .bytes = read.bytes};

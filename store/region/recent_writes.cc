@@ -100,12 +100,13 @@ std::optional<std::vector<std::string>> RecentWrites::KeysAfter(uint64_t generat
   return keys;
 }
 
-void RecentWrites::Age() {
+bool RecentWrites::Age() {
   MutexLock lock(mutex_);
-  if (log_ == nullptr) return;
-  if (++log_->unread_ages > kMaxUnreadAges) return log_.reset();
+  if (log_ != nullptr && ++log_->unread_ages > kMaxUnreadAges) log_.reset();
+  if (log_ == nullptr) return false;
   const uint64_t old = std::exchange(log_->index_at_last_age, last_index_);
   while (!log_->writes.empty() && log_->writes.front().index <= old) log_->DropOldest();
+  return true;
 }
 
 }  // namespace flotilla::store

@@ -50,8 +50,8 @@ class RecentWrites {
   std::optional<std::vector<std::string>> KeysAfter(uint64_t generation, uint64_t index,
                                                     const KeyRange& range,
                                                     std::function<void()> on_next = nullptr);
-  // Drops the keys that it had at the previous call.
-  void Age();
+  // Drops the keys that it had at the previous call. Returns false if it keeps none any more.
+  bool Age();
 
  private:
   struct Log;

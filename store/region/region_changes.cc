@@ -44,6 +44,16 @@ void RegionChanges::NoteWrite(RegionId region_id, std::atomic<bool>& is_noted) {
   if (!is_noted.exchange(true)) written_.push_back(region_id);
 }
 
+void RegionChanges::NoteTraffic(RegionId region_id, std::atomic<bool>& is_noted) {
+  MutexLock lock(mutex_);
+  if (!is_noted.exchange(true)) with_traffic_.push_back(region_id);
+}
+
+std::vector<RegionId> RegionChanges::TakeTraffic() {
+  MutexLock lock(mutex_);
+  return std::exchange(with_traffic_, {});
+}
+
 void RegionChanges::PassOnWrites(absl::FunctionRef<bool(RegionId)> wanted) {
   MutexLock passing(passing_mutex_);
   std::vector<RegionId> regions;

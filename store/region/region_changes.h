@@ -44,6 +44,10 @@ class RegionChanges {
   // all earlier notes, also to those that another thread had taken.
   void PassOnWrites(absl::FunctionRef<bool(RegionId)> wanted);
 
+  // Its traffic has grown. One reader takes these notes, and clears their flags.
+  void NoteTraffic(RegionId region_id, std::atomic<bool>& is_noted);
+  std::vector<RegionId> TakeTraffic();
+
  private:
   static void AddLocked(List& list, RegionId region_id);
 
@@ -52,26 +56,35 @@ class RegionChanges {
   Mutex mutex_;
   std::vector<std::weak_ptr<List>> lists_ ABSL_GUARDED_BY(mutex_);
   std::vector<RegionId> written_ ABSL_GUARDED_BY(mutex_);
+  std::vector<RegionId> with_traffic_ ABSL_GUARDED_BY(mutex_);
 };
 
-// Notes a replica's writes, at most once until they are passed on.
-class WriteMark {
+// Notes a replica's writes and its traffic, each at most once until the note is taken.
+class ActivityMark {
  public:
   // `changes` must outlive the calls of Set.
   void Attach(RegionChanges* changes, RegionId region_id) {
     region_id_ = region_id;
     changes_ = changes;
     Clear();
+    ClearTraffic();
+    SetTraffic();
   }
   void Set() {
     if (!is_set_.load()) [[unlikely]]
       changes_.load()->NoteWrite(region_id_, is_set_);
   }
+  void SetTraffic() {
+    if (!has_traffic_.load()) [[unlikely]]
+      changes_.load()->NoteTraffic(region_id_, has_traffic_);
+  }
   // REQUIRES: it is attached.
   void Clear() { is_set_ = false; }
+  void ClearTraffic() { has_traffic_ = false; }
 
  private:
   std::atomic<bool> is_set_{true};
+  std::atomic<bool> has_traffic_{true};
   std::atomic<RegionChanges*> changes_{nullptr};
   std::atomic<RegionId> region_id_{};
 };

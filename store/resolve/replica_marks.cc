@@ -8,8 +8,11 @@ namespace flotilla::store {
 txn::Timestamp ReplicaMarks::SafeTs(const RegionView& view) const {
   MutexLock lock(mutex_);
   const auto at = replicas_.find(view.region.id());
-  if (at == replicas_.end() || !at->second.IsOf(view)) return 0;
-  const Replica& replica = at->second;
+  return at == replicas_.end() ? 0 : SafeTsOf(at->second, view);
+}
+
+txn::Timestamp ReplicaMarks::SafeTsOf(const Replica& replica, const RegionView& view) {
+  if (!replica.IsOf(view)) return 0;
   const uint64_t applied = view.peer->applied.load();
   txn::Timestamp safe_ts = replica.reached.safe_ts;
   for (const SafeMark& mark : {replica.ahead, replica.Quiet()}) {
@@ -18,8 +21,53 @@ txn::Timestamp ReplicaMarks::SafeTs(const RegionView& view) const {
   return safe_ts;
 }
 
+txn::Timestamp ReplicaMarks::Lowest(const RegionIndex& index, const KeyCodec& codec) {
+  if (changed_ == nullptr) changed_ = index.changes().Subscribe(/*wants_writes=*/false);
+  RegionChanges::List listed = index.changes().Take(*changed_);
+  if (listed.has_all) {
+    for (const RegionViewPtr& view : index.All()) listed.regions.insert(view->region.id());
+  }
+  txn::Timestamp lowest = txn::kMaxTimestamp;
+  {
+    MutexLock lock(mutex_);
+    for (const RegionId region_id : listed.regions) {
+      if (const auto at = replicas_.find(region_id); at != replicas_.end())
+        Uncount(region_id, at->second);
+    }
+    listed.regions.merge(std::exchange(uncounted_, {}));
+    for (const auto& [shared, replicas] : sharers_) lowest = std::min(lowest, shared->load());
+  }
+  for (const RegionId region_id : listed.regions) {
+    const RegionViewPtr view = index.Find(region_id);
+    if (view != nullptr && codec.MayHoldTxnKeys(view->region.range()))
+      lowest = std::min(lowest, CountOrList(*view));
+  }
+  return lowest;
+}
+
+txn::Timestamp ReplicaMarks::CountOrList(const RegionView& view) {
+  MutexLock lock(mutex_);
+  const auto at = replicas_.find(view.region.id());
+  const txn::Timestamp safe_ts = at == replicas_.end() ? 0 : SafeTsOf(at->second, view);
+  if (safe_ts != 0 && at->second.shared != nullptr && at->second.shared->load() >= safe_ts &&
+      at->second.quiet.index <= view.peer->applied.load()) {
+    at->second.is_counted = true;
+    ++sharers_[at->second.shared.get()];
+  } else {
+    uncounted_.insert(view.region.id());
+  }
+  return safe_ts;
+}
+
+void ReplicaMarks::Uncount(RegionId region_id, Replica& replica) {
+  if (!std::exchange(replica.is_counted, false)) return;
+  if (--sharers_[replica.shared.get()] == 0) sharers_.erase(replica.shared.get());
+  uncounted_.insert(region_id);
+}
+
 ReplicaMarks::Replica& ReplicaMarks::ReplicaOf(const RegionView& view) {
   Replica& replica = replicas_[view.region.id()];
+  Uncount(view.region.id(), replica);
   if (!replica.IsOf(view)) replica = {view.self.id(), view.region.version()};
   return replica;
 }
@@ -56,18 +104,24 @@ void ReplicaMarks::Unshare(RegionId region_id, const SharedSafeTs* safe_ts) {
   MutexLock lock(mutex_);
   const auto at = replicas_.find(region_id);
   if (at == replicas_.end() || at->second.shared.get() != safe_ts) return;
+  Uncount(region_id, at->second);
   at->second.quiet = at->second.Quiet();
   at->second.shared = nullptr;
 }
 
 void ReplicaMarks::Forget(RegionId region_id) {
   MutexLock lock(mutex_);
-  replicas_.erase(region_id);
+  if (auto forgotten = replicas_.extract(region_id)) Uncount(region_id, forgotten.mapped());
 }
 
 void ReplicaMarks::ForgetAllBut(const RegionIndex& index) {
   MutexLock lock(mutex_);
-  absl::erase_if(replicas_, [&](const auto& entry) { return index.Find(entry.first) == nullptr; });
+  for (auto at = replicas_.begin(); at != replicas_.end();) {
+    const auto replica = at++;
+    if (index.Find(replica->first) != nullptr) continue;
+    Uncount(replica->first, replica->second);
+    replicas_.erase(replica);
+  }
 }
 
 }  // namespace flotilla::store

@@ -9,7 +9,9 @@
 #include <memory>
 
 #include "absl/container/flat_hash_map.h"
+#include "absl/container/flat_hash_set.h"
 #include "common/base/mutex.h"
+#include "store/format/key_codec.h"
 #include "store/region/region_index.h"
 #include "store/txn/commands.h"
 
@@ -28,6 +30,9 @@ class ReplicaMarks {
  public:
   // 0: unknown, as for a moment after a split or merge.
   txn::Timestamp SafeTs(const RegionView& view) const;
+  // The lowest SafeTs of the replicas that may hold transactional keys, or kMaxTimestamp. It looks
+  // only at those that have changed or do not share a timestamp. One thread calls it.
+  txn::Timestamp Lowest(const RegionIndex& index, const KeyCodec& codec);
 
   // These are for a leader, which has applied all that it looked at.
   SafeMark Reached(const RegionView& view) const;
@@ -62,13 +67,24 @@ class ReplicaMarks {
     SafeMark quiet = {};
     // If set, it replaces the timestamp of `quiet`.
     std::shared_ptr<const SharedSafeTs> shared = nullptr;
+    // Its safe timestamp is `shared`, and sharers_ counts it.
+    bool is_counted = false;
   };
 
+  static txn::Timestamp SafeTsOf(const Replica& replica, const RegionView& view);
+  // Returns the replica's SafeTs.
+  txn::Timestamp CountOrList(const RegionView& view);
+  // Before each change of a replica.
+  void Uncount(RegionId region_id, Replica& replica) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   // Starts over if the peer or the region's version is a new one.
   Replica& ReplicaOf(const RegionView& view) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   mutable Mutex mutex_;
   absl::flat_hash_map<RegionId, Replica> replicas_ ABSL_GUARDED_BY(mutex_);
+  // For Lowest: the number of replicas by the timestamp that they share, and all others.
+  absl::flat_hash_map<const SharedSafeTs*, size_t> sharers_ ABSL_GUARDED_BY(mutex_);
+  absl::flat_hash_set<RegionId> uncounted_ ABSL_GUARDED_BY(mutex_);
+  std::shared_ptr<RegionChanges::List> changed_;
 };
 
 }  // namespace flotilla::store

@@ -7,6 +7,7 @@
 
 #include "common/base/log.h"
 #include "common/locks/resolution.h"
+#include "common/pdclient/majority.h"
 
 namespace flotilla::store {
 namespace {
@@ -22,12 +23,6 @@ constexpr size_t kMaxExpiredKeyBytes = 8 << 20;
 constexpr size_t kMaxPessimisticKeys = 4096;
 // Rounds take at most this share of the time.
 constexpr int kRoundsShare = 10;
-
-bool IsMajority(const std::vector<PeerId>& voters, std::span<const PeerId> confirmed) {
-  const auto count = std::ranges::count_if(
-      voters, [&](PeerId id) { return std::ranges::count(confirmed, id) > 0; });
-  return voters.empty() || 2 * static_cast<size_t>(count) > voters.size();
-}
 
 double SecondsBetween(txn::Timestamp from, txn::Timestamp to) {
   return from >= to ? 0 : static_cast<double>(txn::MillisOf(to) - txn::MillisOf(from)) / 1000;
@@ -272,10 +267,11 @@ void ResolvedTimestamps::OnConfirmed(StoreId store_id, const std::vector<RegionI
 
 void ResolvedTimestamps::Confirm(Candidate& candidate, PeerId peer) {
   candidate.confirmed.push_back(peer);
-  const raft::ConfState members = candidate.view->region.conf_state();
+  const auto has_confirmed = [&candidate](const metapb::Peer& member) {
+    return std::ranges::count(candidate.confirmed, PeerId(member.id())) > 0;
+  };
   // An outdated view would replace the marks of the present one.
-  if (IsMajority(members.voters, candidate.confirmed) &&
-      IsMajority(members.voters_outgoing, candidate.confirmed) &&
+  if (HasMajority(candidate.view->region.meta(), has_confirmed) &&
       parts_.index->Find(candidate.view->region.id()) == candidate.view) {
     marks_.Reach(*candidate.view, {std::exchange(candidate.safe_ts, 0), candidate.state.index});
   }

@@ -76,6 +76,8 @@ class ResolvedTimestamps final : public env::Stage {
   txn::Timestamp SafeTs(const RegionView& view) const { return marks_.SafeTs(view); }
   // The least of the replicas in an engine range that may hold transactional keys.
   txn::Timestamp SafeTsIn(const KeyRange& range) const;
+  // See ReplicaMarks::Lowest.
+  txn::Timestamp LowestSafeTs() { return marks_.Lowest(*parts_.index, *parts_.codec); }
   void OnCheck(const txnpb::CheckLeadersRequest& request, txnpb::CheckLeadersResponse* response,
                rpc::Done done);
 

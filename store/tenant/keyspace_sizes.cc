@@ -22,7 +22,7 @@ KeyspaceSizes::KeyspaceSizes(const RegionIndex* index, const KeyCodec* codec, Me
 
 // PD cuts the regions at the borders of each keyspace but the default one.
 uint32_t KeyspaceSizes::KeyspaceOf(const KeyRange& region) const {
-  const auto overlaps = [&](const KeyRange& keys) { return !Intersection(keys, region).IsEmpty(); };
+  const auto overlaps = [&](const KeyRange& keys) { return keys.Overlaps(region); };
   if (std::ranges::any_of(of_default_, overlaps)) return 0;
   return codec_->KeyspaceOfKey(region.start).value_or(kPlainKeys);
 }

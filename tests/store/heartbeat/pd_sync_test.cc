@@ -70,7 +70,7 @@ class PdSyncTest : public ::testing::Test {
                                 .pd = &pd_,
                                 .clock = &region_.clock,
                                 .cluster_version = &version_,
-                                .safe_ts = [this](const RegionView&) { return safe_ts_; }});
+                                .safe_ts = [this] { return safe_ts_; }});
   }
 
   DirectRegion region_{ApiVersion::kV2};

@@ -32,5 +32,29 @@ TEST(StoreHeartbeatTest, ANewLeaderOfPdDoesNotWaitForTheInterval) {
   EXPECT_EQ(pd.store_heartbeats, 3);
 }
 
+TEST(StoreHeartbeatTest, ReportsTheTrafficSinceTheLastOne) {
+  env::ManualClock clock;
+  FakePd pd;
+  RegionIndex index;
+  metapb::Region meta;
+  meta.set_id(1);
+  const auto peer = std::make_shared<PublishedPeer>();
+  peer->traffic.CountWritten(1, 10);
+  index.Put({std::make_shared<const RegionView>(RegionView{Region(meta), {}, peer})});
+  StoreHeartbeat heartbeat(StoreId(3), &index, &pd, &clock, [](pdpb::StoreStats&) {}, {});
+  const auto report = [&] {
+    heartbeat.SendNow();
+    heartbeat.RunOnce();
+    return std::pair<int, int>(pd.store_heartbeat.bytes_written(), pd.store_heartbeat.bytes_read());
+  };
+  EXPECT_EQ(report(), std::pair(10, 0));
+  EXPECT_EQ(pd.store_heartbeat.region_count(), 1u);
+  EXPECT_EQ(report(), std::pair(0, 0));
+  peer->traffic.CountGet("k", 7);
+  EXPECT_EQ(report(), std::pair(0, 7));
+  peer->traffic.CountWritten(2, 20);
+  EXPECT_EQ(report(), std::pair(20, 0));
+}
+
 }  // namespace
 }  // namespace flotilla::store

@@ -76,6 +76,31 @@ TEST_F(LeaderChecksTest, ARosterThatHasMissedARequestGetsNoTimestamp) {
   EXPECT_EQ(marks_.SafeTs(*view_), 0u);
 }
 
+TEST_F(LeaderChecksTest, TheLowestTimestampFollowsSharingLeavingAndNewReplicas) {
+  const KeyCodec codec(ApiVersion::kV2);
+  const auto lowest = [&] { return marks_.Lowest(index_, codec); };
+  EXPECT_EQ(lowest(), 0u);
+  Ask(Round(100, 200));
+  EXPECT_EQ(lowest(), 100u);
+  Ask(Round(200, 300));
+  EXPECT_EQ(lowest(), 200u);
+  CheckLeadersRequest leave = Round(300, 400);
+  leave.mutable_quiet()->add_left(1);
+  Ask(leave);
+  EXPECT_EQ(lowest(), 200u);
+  marks_.Reach(*view_, {.safe_ts = 350, .index = 7});
+  EXPECT_EQ(lowest(), 350u);
+  marks_.Share(*view_, 7, std::make_shared<SharedSafeTs>(500));
+  EXPECT_EQ(lowest(), 500u);
+  metapb::Region split = view_->region.meta();
+  split.mutable_region_epoch()->set_version(2);
+  index_.Put(
+      {std::make_shared<const RegionView>(RegionView{Region(split), view_->self, view_->peer})});
+  EXPECT_EQ(lowest(), 0u);
+  index_.Remove(RegionId(1));
+  EXPECT_EQ(lowest(), txn::kMaxTimestamp);
+}
+
 TEST_F(LeaderChecksTest, ARepeatedRequestDoesNotSwallowADisturbance) {
   BeginNewTerm();
   EXPECT_FALSE(Ask(Round(0, 100)).has_roster());
