@@ -36,6 +36,13 @@ struct ApplyEntries {
   // The entries with callers waiting on this store, by index.
   absl::InlinedVector<PendingEntry, 1> pending;
   uint64_t bytes = 0;
+  // If their commands are idempotent, the applied position may be saved later.
+  bool may_defer = false;
+};
+
+// A position that was deferred is saved now.
+struct SavePosition {
+  RegionId region_id;
 };
 
 // A durable snapshot of the log replaces the state.
@@ -61,8 +68,8 @@ struct StopApplying {
   bool clears_log = false;
 };
 
-using ApplyTask = std::variant<StartApplying, ApplyEntries, ApplySnapshot, SnapshotApplied,
-                               EntryIngested, StopApplying>;
+using ApplyTask = std::variant<StartApplying, ApplyEntries, SavePosition, ApplySnapshot,
+                               SnapshotApplied, EntryIngested, StopApplying>;
 
 // All that a raft worker has for one apply worker after one round: one push, one wake-up.
 struct ApplyRound {
@@ -91,8 +98,8 @@ struct GroupApplied {
   RegionId region_id;
   Incarnation incarnation;
   raft::EntryId at;
-  // Set when the state was replaced by a snapshot of this configuration.
-  std::optional<raft::ConfState> installed;
+  // Null unless the state was replaced by a snapshot of this configuration.
+  std::unique_ptr<raft::ConfState> installed;
   std::vector<AppliedEvent> events;
 };
 

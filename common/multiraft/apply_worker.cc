@@ -2,11 +2,14 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <limits>
+#include <span>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "common/base/check.h"
+#include "common/base/prefetch.h"
 #include "common/env/thread_scheduler.h"
 #include "common/errors/region_error.h"
 #include "common/multiraft/command_frame.h"
@@ -72,16 +75,66 @@ bool ApplyWorker::RunOnce() {
   inbox_.TakeAll(taken_);
   uint64_t bytes = held_bytes_;
   for (ApplyRound& round : taken_) {
+    PrefetchGroups(round);
     for (ApplyTask& task : round.tasks) Handle(task);
     bytes += round.bytes;
+    unsaved_.bytes += round.bytes;
   }
+  const bool has_more = MaybeSweep();
   // The raft workers are woken only after the write, which may block.
   const env::LentThread lent;
   WriteBatchOut();
   progress_.open_rounds.fetch_sub(taken_.size(), std::memory_order_relaxed);
   taken_.clear();
   queued_bytes_.fetch_sub(bytes - held_bytes_, std::memory_order_relaxed);
-  return false;
+  return has_more;
+}
+
+// Each pass follows one more pointer, for all groups at once.
+void ApplyWorker::PrefetchGroups(const ApplyRound& round) {
+  constexpr size_t kMaxGroups = 256;
+  absl::InlinedVector<const Group*, kMaxGroups> groups;
+  for (const ApplyTask& task :
+       std::span(round.tasks).first(std::min(kMaxGroups, round.tasks.size()))) {
+    const auto* const entries = std::get_if<ApplyEntries>(&task);
+    const auto found = entries == nullptr ? groups_.end() : groups_.find(entries->region_id);
+    if (found != groups_.end()) Prefetch(groups.emplace_back(found->second.get()), 128);
+  }
+  for (const Group* group : groups) Prefetch(group->state_machine.get(), 128);
+  for (const Group* group : groups) {
+    if (!group->is_lent) group->state_machine->Prefetch();
+  }
+}
+
+void ApplyWorker::Save(Group& group) {
+  group.must_save = false;
+  if (!std::exchange(group.is_unsaved, false)) return;
+  at_ = group.applied;
+  group.state_machine->PersistApplied(*this, group.applied);
+}
+
+void ApplyWorker::Defer(Group& group) {
+  group.state_machine->DeferApplied(group.applied);
+  if (std::exchange(group.awaits_sweep, true)) return;
+  if (unsaved_.groups.empty()) unsaved_.due = deps_.clock->Now() + deps_.max_unsaved_time;
+  unsaved_.groups.push_back(&group);
+}
+
+bool ApplyWorker::MaybeSweep() {
+  if (!unsaved_.due.has_value()) {
+    unsaved_.bytes = 0;
+  } else if (unsaved_.swept.empty() &&
+             (unsaved_.bytes >= deps_.max_unsaved_bytes || deps_.clock->Now() >= *unsaved_.due)) {
+    unsaved_.swept.swap(unsaved_.groups);
+    unsaved_.due.reset();
+    unsaved_.bytes = 0;
+  }
+  for (size_t i = 0; i < kMaxSavedAtOnce && !unsaved_.swept.empty(); ++i) {
+    unsaved_.swept.back()->awaits_sweep = false;
+    Save(*unsaved_.swept.back());
+    unsaved_.swept.pop_back();
+  }
+  return !unsaved_.swept.empty();
 }
 
 void ApplyWorker::Handle(ApplyTask& task) {
@@ -113,8 +166,11 @@ void ApplyWorker::Run(StartApplying& task) {
 }
 
 void ApplyWorker::Run(StopApplying& task) {
+  Group& group = GroupOf(task.region_id);
+  Save(group);
   WriteBatchOut();
-  const Group& group = GroupOf(task.region_id);
+  if (group.awaits_sweep && std::erase(unsaved_.groups, &group) == 0)
+    std::erase(unsaved_.swept, &group);
   if (task.clears_log) {
     CHECK_OK(group.state_machine->PrepareForLossOfLog()) << "region " << task.region_id;
   }
@@ -143,12 +199,15 @@ void ApplyWorker::Run(ApplyEntries& task) {
       if (!batch_oldest_ || waiting->came < batch_oldest_->came) batch_oldest_ = timeline_;
     }
     at_ = {entry.term, entry.index};
+    bool is_idempotent = false;
     if (entry.type == raft::EntryType::kConfChange) {
       ApplyConfChange(group, entry, waiting);
     } else {
-      ApplyCommands(group, entry, waiting);
+      is_idempotent = ApplyCommands(group, entry, waiting);
     }
     group.applied = {entry.term, entry.index};
+    group.is_unsaved = true;
+    group.must_save |= !task.may_defer || !is_idempotent;
     MarkDirty(group);
     ++batch_entries_;
     if (batch_->ByteSize() >= kMaxBatchBytes) WriteBatchOut();
@@ -164,6 +223,7 @@ bool ApplyWorker::MaybeIngest(Group& group, const raft::Entry& entry) {
   if (!frame.Next(command) || !group.state_machine->NeedsIngestion(command)) [[likely]]
     return false;
   CHECK(frame.AtEnd()) << "an ingestion must be proposed with own_entry";
+  Save(group);
   WriteBatchOut();
   group.is_lent = true;
   const auto ingest = [machine = group.state_machine.get(), entry] {
@@ -184,16 +244,20 @@ void ApplyWorker::Run(EntryIngested& task) {
   ResumeHeld(group);
 }
 
-void ApplyWorker::ApplyCommands(Group& group, const raft::Entry& entry, PendingEntry* pending) {
+bool ApplyWorker::ApplyCommands(Group& group, const raft::Entry& entry, PendingEntry* pending) {
+  bool is_idempotent = true;
   CommandFrameReader frame(entry.data.view());
   std::string_view command;
   for (size_t i = 0; frame.Next(command); ++i) {
     own_entry_ = i == 0 && frame.AtEnd();
     CommandResult result = group.state_machine->Apply(*this, command);
+    is_idempotent &= result.is_idempotent;
     ProposalWaiter* waiter = pending != nullptr ? &pending->waiters[i] : nullptr;
-    Finish(group, std::move(result), std::nullopt, waiter);
+    if (waiter != nullptr || result.effect != nullptr)
+      Finish(group, std::move(result), std::nullopt, waiter);
   }
   CHECK_OK(frame.status()) << "region " << group.region_id << " entry " << entry.index;
+  return is_idempotent;
 }
 
 void ApplyWorker::ApplyConfChange(Group& group, const raft::Entry& entry, PendingEntry* pending) {
@@ -223,8 +287,9 @@ void ApplyWorker::Finish(Group& group, CommandResult result, std::optional<raft:
 }
 
 void ApplyWorker::Run(ApplySnapshot& task) {
-  WriteBatchOut();
   Group& group = GroupOf(task.region_id);
+  Save(group);
+  WriteBatchOut();
   const raft::SnapshotMeta& meta = task.snapshot.meta;
   CHECK_GT(meta.index, group.applied.index) << "region " << task.region_id;
   group.installing = meta;
@@ -254,7 +319,7 @@ void ApplyWorker::Run(SnapshotApplied& task) {
         {.index = meta.index, .conf_change = {}, .effect = std::move(task.result.effect)});
   }
   deps_.metrics->snapshots_installed.Increment();
-  Report(group, meta.conf_state);
+  Report(group, std::make_unique<raft::ConfState>(meta.conf_state));
   SendReports();
   ResumeHeld(group);
 }
@@ -323,11 +388,8 @@ void ApplyWorker::RunCallbacks() {
 }
 
 void ApplyWorker::WriteBatchOut() {
-  if (!dirty_.empty()) {
-    for (Group* group : dirty_) {
-      at_ = group->applied;
-      group->state_machine->PersistApplied(*this, group->applied);
-    }
+  for (Group* group : dirty_) group->must_save || !group->is_unsaved ? Save(*group) : Defer(*group);
+  if (!dirty_.empty() || !batch_->empty()) {
     CHECK_OK(deps_.engine->Write(*batch_)) << "applied entries could not be written";
     deps_.metrics->apply_batch_entries.Observe(static_cast<double>(batch_entries_));
     deps_.metrics->apply_batch_bytes.Observe(static_cast<double>(batch_->ByteSize()));
@@ -335,18 +397,17 @@ void ApplyWorker::WriteBatchOut() {
     batch_->Clear();
     batch_entries_ = 0;
   }
-  CHECK(batch_->empty()) << "a batch without an applied position";
   if (!answers_.empty()) RunCallbacks();
   for (Group* group : dirty_) {
     group->dirty = false;
-    Report(*group, std::nullopt);
+    Report(*group, nullptr);
   }
   dirty_.clear();
   progress_.batches.fetch_add(1, std::memory_order_relaxed);
   SendReports();
 }
 
-void ApplyWorker::Report(Group& group, std::optional<raft::ConfState> installed) {
+void ApplyWorker::Report(Group& group, std::unique_ptr<raft::ConfState> installed) {
   reports_[group.raft_worker].push_back({.region_id = group.region_id,
                                          .incarnation = group.incarnation,
                                          .at = group.applied,

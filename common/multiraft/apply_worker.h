@@ -1,6 +1,11 @@
 // The stage that applies committed entries of many groups: one engine write for all that waits, up
 // to a bound of bytes, with each group's applied position in the same batch.
 //
+// With many groups the positions would be as many rows as the data, and only a flush needs them. So
+// a hibernated group saves none for idempotent commands until its next other command, its waking or
+// a sweep. Every command that reads therefore finds exactly the state of the entries before it: the
+// entries that a crash replays over newer data are all idempotent, and precede it.
+//
 // Thread: its own; it owns the state machines of its groups. Place in the pipeline: RaftWorker ->
 // ApplyWorker -> callbacks of the proposals, then Applied -> RaftWorker. Snapshots and tables are
 // installed by the InstallWorker.
@@ -82,6 +87,10 @@ struct ApplyDependencies {
   env::SlowLog* slow_log = nullptr;
   // Held while callbacks run; null: none.
   env::WakeGate* response_gate = nullptr;
+  // Deferred positions are saved after so much was applied, or after so long. Until then a flush
+  // does not let the logs be truncated.
+  uint64_t max_unsaved_bytes = 0;
+  env::Duration max_unsaved_time = {};
 };
 
 class ApplyWorker final : public env::Stage, private ApplyContext {
@@ -105,8 +114,12 @@ class ApplyWorker final : public env::Stage, private ApplyContext {
 
   std::string_view name() const override { return name_; }
   bool RunOnce() override;
+  std::optional<env::Instant> next_deadline() const override { return unsaved_.due; }
 
  private:
+  // So many deferred positions are saved with one batch.
+  static constexpr size_t kMaxSavedAtOnce = 1024;
+
   struct Group {
     RegionId region_id;
     Incarnation incarnation;
@@ -114,12 +127,16 @@ class ApplyWorker final : public env::Stage, private ApplyContext {
     std::unique_ptr<StateMachine> state_machine;
     raft::EntryId applied;
     bool dirty = false;  // Listed in dirty_: applied moved since the last write.
-    std::vector<AppliedEvent> events;
+    // The stored position is older than `applied`; and it must not be after the next write.
+    bool is_unsaved = false;
+    bool must_save = false;
+    bool awaits_sweep = false;  // It is listed in unsaved_.
     // While the install worker has the state machine, `held` keeps what follows.
     bool is_lent = false;
-    std::optional<raft::SnapshotMeta> installing;
     // The entry after `applied` has been ingested.
     bool is_next_ingested = false;
+    std::vector<AppliedEvent> events;
+    std::optional<raft::SnapshotMeta> installing;
     std::vector<ApplyTask> held;
   };
   struct Answer {
@@ -140,11 +157,13 @@ class ApplyWorker final : public env::Stage, private ApplyContext {
   engine::WriteBatch& batch() override { return *batch_; }
   void WriteOut() override;
 
+  void PrefetchGroups(const ApplyRound& round);
   void Handle(ApplyTask& task);
   // True: the install worker has the task's group, which keeps the task until then.
   bool HoldIfInstalling(ApplyTask& task);
   void Run(StartApplying& task);
   void Run(ApplyEntries& task);
+  void Run(SavePosition& task) { Save(GroupOf(task.region_id)); }
   void Run(ApplySnapshot& task);
   void Run(SnapshotApplied& task);
   void Run(EntryIngested& task);
@@ -153,13 +172,19 @@ class ApplyWorker final : public env::Stage, private ApplyContext {
   bool MaybeIngest(Group& group, const raft::Entry& entry);
   void SubmitOne(ApplyTask task);
   void ResumeHeld(Group& group);
-  void ApplyCommands(Group& group, const raft::Entry& entry, PendingEntry* pending);
+  // Returns whether all of them were idempotent.
+  bool ApplyCommands(Group& group, const raft::Entry& entry, PendingEntry* pending);
   void ApplyConfChange(Group& group, const raft::Entry& entry, PendingEntry* pending);
   // Keeps the answer until its writes are visible, and the effect for the raft worker.
   void Finish(Group& group, CommandResult result, std::optional<raft::ConfChange> change,
               ProposalWaiter* waiter);
   Group& GroupOf(RegionId region_id);
   void MarkDirty(Group& group);
+  // Adds the group's position to the batch, unless it is stored. REQUIRES: between two entries.
+  void Save(Group& group);
+  void Defer(Group& group);
+  // Returns true if it has left some for the next call.
+  bool MaybeSweep();
 
   // Writes the batch with the applied positions of its groups, then answers and reports. REQUIRES:
   // between two entries.
@@ -167,7 +192,7 @@ class ApplyWorker final : public env::Stage, private ApplyContext {
   // Records the latency of a written batch that had waiting callers.
   void MeasureBatch();
   void RunCallbacks();
-  void Report(Group& group, std::optional<raft::ConfState> installed);
+  void Report(Group& group, std::unique_ptr<raft::ConfState> installed);
   void SendReports();
 
   const std::string name_;
@@ -181,6 +206,14 @@ class ApplyWorker final : public env::Stage, private ApplyContext {
 
   std::vector<ApplyRound> taken_;
   uint64_t held_bytes_ = 0;  // The size of the entries in `held`, over all groups.
+  // The groups that have deferred a position since the last sweep.
+  struct {
+    std::vector<Group*> groups;
+    uint64_t bytes = 0;
+    std::optional<env::Instant> due;
+    // The running sweep has yet to look at these.
+    std::vector<Group*> swept;
+  } unsaved_;
   absl::flat_hash_map<RegionId, std::unique_ptr<Group>> groups_;
   std::unique_ptr<engine::WriteBatch> batch_;
   uint64_t batch_entries_ = 0;

@@ -34,7 +34,7 @@ std::optional<Hibernation::Notice> Hibernation::NoticeOf(const net::Envelope& en
 }
 
 bool Hibernation::Allows(const raft::Message& message) const {
-  return message.term == peer_.node->term() &&
+  return message.term == peer_.node->term() && !IsAbsent(message.from) &&
          IsOneOf<raft::AppendRequest, raft::AppendResponse, raft::HeartbeatResponse,
                  raft::ReadIndexResponse>(message);
 }
@@ -75,9 +75,16 @@ void Hibernation::TickLeader(bool is_steady) {
     return;
   }
   if (steady_ticks_++ == 0) checked_ = peer_.node->last_index();
-  if (steady_ticks_ < needed || offered_after_.has_value()) return;
-  if (peer_.node->MinMatch() < checked_) {
+  if (steady_ticks_ < needed) return;
+  if (offered_after_.has_value()) {
+    // A member may have gone since the offer.
+    FindAbsent();
+    return MaybeBeginAsLeader();
+  }
+  FindAbsent();
+  if (MinMatch() < checked_) {
     steady_ticks_ = 0;
+    absent_.clear();
     return;
   }
   offered_after_ = peer_.node->HeartbeatRound();
@@ -85,20 +92,41 @@ void Hibernation::TickLeader(bool is_steady) {
   MaybeBeginAsLeader();
 }
 
+bool Hibernation::HasSession(PeerId member) const {
+  return peer_.env->sessions.With(StoreOf(*peer_.delegate, member)) != nullptr;
+}
+
+// A leader that has heard no quorum for so long steps down, so the absent ones are a minority.
+void Hibernation::FindAbsent() {
+  absent_.clear();
+  for (const auto& [member, progress] : peer_.node->members()) {
+    const bool is_silent = progress.silent_ticks() >= 2 * peer_.env->config->election_timeout_ticks;
+    if (is_silent && !HasSession(member)) absent_.push_back(member);
+  }
+}
+
+Index Hibernation::MinMatch() const {
+  Index min = peer_.node->last_index();
+  for (const auto& [member, progress] : peer_.node->members()) {
+    if (!IsAbsent(member)) min = std::min(min, progress.match());
+  }
+  return min;
+}
+
 void Hibernation::MaybeBeginAsLeader() {
-  const raft::ConfState& members = peer_.node->conf_state();
-  const auto agrees = [this](PeerId member) {
-    return member == peer_.id || std::ranges::count(bonds_, member, &Bond::peer) > 0;
-  };
-  if (!std::ranges::all_of(members.voters, agrees) ||
-      !std::ranges::all_of(members.learners, agrees)) {
-    return;
-  }
   LeaderLease::Supports voters;
-  for (const Bond& bond : bonds_) {
-    if (raft::IsVoter(members, bond.peer))
-      voters.emplace_back(bond.session, &bond.session->support);
+  for (const auto& [member, progress] : peer_.node->members()) {
+    if (member == peer_.id) continue;
+    const auto bond = std::ranges::find(bonds_, member, &Bond::peer);
+    if (bond == bonds_.end() && !IsAbsent(member)) return;
+    if (!raft::IsVoter(peer_.node->conf_state(), member)) continue;
+    // An absent voter counts for the size of the majority.
+    voters.push_back(bond == bonds_.end()
+                         ? std::make_shared<const Support>(env::Instant::min())
+                         : std::shared_ptr<const Support>(bond->session, &bond->session->support));
   }
+  // They get no entries any more.
+  for (const PeerId member : absent_) peer_.node->ReportUnreachable(member);
   lease_->RelyOn(std::move(voters));
   PlanNextOffer();
   Begin();
@@ -121,7 +149,7 @@ void Hibernation::PlanNextOffer() {
 bool Hibernation::Check() {
   const Index last = peer_.node->last_index();
   if (now() >= checked_at_ + interval()) {
-    if (leads() && peer_.node->MinMatch() < checked_) return false;
+    if (leads() && MinMatch() < checked_) return false;
     checked_at_ = now();
     if (std::exchange(checked_, last) != last) grown_at_ = now();
   }
@@ -140,7 +168,7 @@ bool Hibernation::Check() {
 uint64_t Hibernation::NextCheck() const {
   const raft::RawNode& node = *peer_.node;
   const Index last = node.last_index();
-  if (leads()) return node.MinMatch() < last ? checked_at_ + interval() : offer_due_;
+  if (leads()) return MinMatch() < last ? checked_at_ + interval() : offer_due_;
   if (node.commit() == last) return offer_due_;
   return last != checked_ ? checked_at_ + interval()
                           : grown_at_ + kIntervalsUntilCommitIsMissed * interval();
@@ -151,8 +179,9 @@ bool Hibernation::HaveWritesPaused() const {
          now() >= grown_at_ + kIntervalsUntilCommitIsTold * interval();
 }
 
-bool Hibernation::HasLostSession() const {
-  return std::ranges::any_of(bonds_, [](const Bond& bond) { return bond.session->is_over; });
+bool Hibernation::HaveSessionsChanged() const {
+  return std::ranges::any_of(bonds_, [](const Bond& bond) { return bond.session->is_over; }) ||
+         std::ranges::any_of(absent_, [this](PeerId member) { return HasSession(member); });
 }
 
 std::optional<Hibernation::Awakening> Hibernation::Wake() {
@@ -193,6 +222,7 @@ Hibernation::Awakening Hibernation::End() {
   if (std::exchange(hibernated_, false)) peer_.env->metrics->groups_resting.Decrement();
   offered_after_.reset();
   bonds_.clear();
+  absent_.clear();
   return awakening;
 }
 

@@ -4,7 +4,8 @@
 //
 // A leader whose followers keep up offers hibernation in its heartbeats. A follower that accepts
 // joins the session with the leader's store, and says so in its response. When all have, the leader
-// hibernates too.
+// hibernates too. A minority need not agree if it is absent: it is silent, and its stores have no
+// session with the leader's. A message from it, or a new session, then wakes the group.
 //
 // A peer wakes when one of its sessions ends, for a change of members or an entry with effects, and
 // for any message but those of writes and reads. A leader also wakes if a write does not reach a
@@ -37,9 +38,11 @@
 #ifndef FLOTILLA_COMMON_MULTIRAFT_HIBERNATION_H_
 #define FLOTILLA_COMMON_MULTIRAFT_HIBERNATION_H_
 
+#include <algorithm>
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <vector>
 
 #include "absl/container/inlined_vector.h"
 #include "common/multiraft/lease.h"
@@ -82,7 +85,9 @@ class Hibernation {
   bool IsEndedBy(const Departure& departure) const {
     return offered_after_.has_value() && departure.round > *offered_after_;
   }
-  bool HasLostSession() const;
+  bool IsAbsent(PeerId member) const { return std::ranges::count(absent_, member) > 0; }
+  // One of its sessions has ended, or the store of an absent member has one.
+  bool HaveSessionsChanged() const;
   // Ends the hibernation or the offer. A leader's node has then queued heartbeats. None: there was
   // neither.
   std::optional<Awakening> Wake();
@@ -106,15 +111,21 @@ class Hibernation {
   bool leads() const { return peer_.node->role() == raft::Role::kLeader; }
   uint64_t now() const { return peer_.env->schedule.now(); }
   uint64_t interval() const { return peer_.env->config->heartbeat_ticks; }
+  bool HasSession(PeerId member) const;
+  void FindAbsent();
+  // The last index that all members have, except the absent ones.
+  Index MinMatch() const;
   void MaybeBeginAsLeader();
   void Begin();
   void PlanNextOffer();
   void ReportSilences();
   Awakening End();
 
+  bool hibernated_ = false;
+  // On a leader that offers or hibernates.
+  std::vector<PeerId> absent_;
   const PeerContext peer_;
   LeaseKeeper* const lease_;
-  bool hibernated_ = false;
   // A leader has one for each follower that has agreed, and a follower one for its leader.
   absl::InlinedVector<Bond, 2> bonds_;
   // On a leader: the last round of heartbeats before the present offer.

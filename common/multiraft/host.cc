@@ -23,9 +23,15 @@
 namespace flotilla::multiraft {
 namespace {
 
-// Returns the approximate memory that a message takes. Only entries make it large.
+// With another number of workers, the sender has divided the groups differently.
+bool IsForOneWorker(const net::FrameHead& head, const Router& router) {
+  return head.kind == net::FrameKind::kAcknowledgement ||
+         head.workers == static_cast<uint64_t>(router.workers());
+}
+
+// Returns the approximate memory that a message takes. Only entries and frames make it large.
 uint64_t BytesOf(const net::Envelope& envelope) {
-  uint64_t bytes = sizeof(net::Envelope);
+  uint64_t bytes = sizeof(net::Envelope) + envelope.context.size();
   if (const auto* append = std::get_if<raft::AppendRequest>(&envelope.message.body)) {
     for (const raft::Entry& entry : append->entries) {
       bytes += sizeof(raft::Entry) + entry.data.size();
@@ -60,13 +66,17 @@ class Host::Impl {
                       .tenant = deps_.tenant};
     install_worker_.SetWaker(scheduler->Add(&install_worker_));
     for (int i = 0; i < config.apply_workers; ++i) {
-      const ApplyDependencies apply{.engine = dependencies.kv_engine,
-                                    .router = &router_,
-                                    .installer = &install_worker_,
-                                    .clock = deps_.clock,
-                                    .metrics = &metrics_,
-                                    .slow_log = config.logs_slow_writes ? &slow_log_ : nullptr,
-                                    .response_gate = &gates_.responses};
+      const ApplyDependencies apply{
+          .engine = dependencies.kv_engine,
+          .router = &router_,
+          .installer = &install_worker_,
+          .clock = deps_.clock,
+          .metrics = &metrics_,
+          .slow_log = config.logs_slow_writes ? &slow_log_ : nullptr,
+          .response_gate = &gates_.responses,
+          .max_unsaved_bytes =
+              config.max_total_log_bytes / 12 / static_cast<uint64_t>(config.apply_workers),
+          .max_unsaved_time = 2 * config.truncate_interval};
       apply_workers_.push_back(std::make_unique<ApplyWorker>(i, apply));
       apply_workers_.back()->SetWaker(scheduler->Add(apply_workers_.back().get()));
       sinks.apply_workers.push_back(apply_workers_.back().get());
@@ -75,8 +85,8 @@ class Host::Impl {
       PeerEnvironment environment;
       environment.config = &config_;
       environment.clock = dependencies.clock;
-      environment.log_engine = dependencies.log_engine;
-      environment.fetcher = &fetchers_.emplace_back(
+      environment.logs.engine = dependencies.log_engine;
+      environment.logs.fetcher = &fetchers_.emplace_back(
           i,
           raftlog::LogFetcher::Parts{deps_.log_engine, deps_.clock, scheduler, &metrics_.fetches},
           config.max_round_read_bytes, [inbox = &router_.worker(i)](raftlog::FetchedEntries read) {
@@ -85,7 +95,7 @@ class Host::Impl {
       environment.health.monitor = &health_;
       environment.sessions = SessionBook(&liveness_, i);
       environment.flusher = &flusher_;
-      environment.log_usage = &log_usage_;
+      environment.logs.usage = &log_usage_;
       environment.disk = dependencies.disk;
       environment.metrics = &metrics_;
       environment.slow_log = &slow_log_;
@@ -278,11 +288,15 @@ void Host::NoteUse(RegionId region_id) {
 
 void Host::Step(net::Envelope envelope) {
   if (net::IsProbe(envelope)) return impl_->OnProbe(envelope);
-  WorkerInbox& inbox = impl_->WorkerOf(envelope.region_id);
-  const uint64_t bytes = BytesOf(envelope);
-  if (!inbox.TryPushReceived(Received{std::move(envelope)}, bytes)) {
-    impl_->metrics().messages_dropped.Increment();
-  }
+  const auto push = [this](WorkerInbox& inbox, net::Envelope&& received) {
+    const uint64_t bytes = BytesOf(received);
+    if (!inbox.TryPushReceived(Received{std::move(received)}, bytes))
+      impl_->metrics().messages_dropped.Increment();
+  };
+  const Router& router = impl_->router();
+  if (!net::IsFrame(envelope) || IsForOneWorker(net::FrameReader(envelope).head(), router))
+    return push(router.WorkerOf(envelope.region_id), std::move(envelope));
+  for (int i = 0; i < router.workers(); ++i) push(router.worker(i), net::Envelope(envelope));
 }
 
 void Host::TransferLeadership(RegionId region_id, PeerId target,

@@ -150,10 +150,10 @@ void LogTruncator::MaybeTruncate() {
     next_check_ = now + peer_.env->config->truncate_interval;
     peer_.log->MaybeEndCatchUp();
     WatchAbsence(now);
-  } else if (peer_.env->log_usage->bytes() <= peer_.env->total_log_limit) {
+  } else if (peer_.env->logs.usage->bytes() <= peer_.env->total_log_limit) {
     return;
   }
-  const raftlog::LogUsage& usage = *peer_.env->log_usage;
+  const raftlog::LogUsage& usage = *peer_.env->logs.usage;
   const uint64_t base = peer_.env->config->max_total_log_bytes;
   TruncationLimits limits = Limits();
   // Logs grow for lagging followers only, not to save small truncations.
@@ -187,25 +187,21 @@ bool LogTruncator::IsAbsenceLong() const {
 // The leader remembers it too, for the time between stepping down and its successor's heartbeat.
 Index LogTruncator::UpdateNeededFrom() {
   const Index match = peer_.node->MinMatch();
-  needed_from_ = match < history_.Previous() && !IsAbsenceLong() ? match + 1 : Index();
+  // The group may hibernate without a silent member, and then has no heartbeats to tell it later.
+  const bool lags =
+      match < history_.Previous() ||
+      std::ranges::any_of(peer_.node->members(), [this](const auto& member) {
+        return member.second.silent_ticks() >= peer_.env->config->election_timeout_ticks;
+      });
+  needed_from_ = lags && !IsAbsenceLong() ? match + 1 : Index();
   return needed_from_;
 }
 
-void LogTruncator::TrimCache() {
-  raftlog::EntryCache& cache = *peer_.env->entry_cache;
-  // This entry is kept: the next append needs its term.
-  Index kept = peer_.applied->index;
-  if (kept == trimmed_to_) return;
-  if (peer_.node->role() == raft::Role::kLeader) kept = std::min(kept, peer_.node->MinMatch());
-  if (std::exchange(trimmed_to_, kept) == kept) return;
-  if (kept > Index(0)) cache.TruncateTo(peer_.region_id, kept - 1);
-}
-
+// What was flushed had been applied before the delay of TruncateAll.
 void LogTruncator::TruncateBeforeFlush() {
-  history_.MaybeSample(peer_.applied->index, peer_.env->round.now);
   TruncationLimits limits = Limits();
   limits.min_entries = 1;
-  Truncate(limits, history_.Recent());
+  Truncate(limits, peer_.applied->index);
 }
 
 void LogTruncator::Truncate(const TruncationLimits& limits, Index kept_after) {
@@ -215,7 +211,7 @@ void LogTruncator::Truncate(const TruncationLimits& limits, Index kept_after) {
     return;
   // The last quarter of the limit is for the groups that are led here, which need it for certain.
   if (needed_from_ != Index() &&
-      peer_.env->log_usage->bytes() <= peer_.env->total_log_limit / 4 * 3) {
+      peer_.env->logs.usage->bytes() <= peer_.env->total_log_limit / 4 * 3) {
     kept_after = std::min(kept_after, needed_from_ - 1);
   }
   const TruncationView view{

@@ -136,9 +136,6 @@ class LogTruncator {
   // False: MaybeTruncate has nothing to do until this log or all logs together have grown.
   bool HasWork() const;
   bool has_entries() const { return peer_.log->entry_count() > 0; }
-  // Drops the cached entries that are applied and that no follower needs. The log keeps them much
-  // longer, until the data engine flushes.
-  void TrimCache();
   // Up to `index`, as far as the data are flushed.
   void TruncateTo(Index index);
   // Drops all entries that are not needed any more, however few.
@@ -174,7 +171,6 @@ class LogTruncator {
   env::Instant next_check_;
   AppliedHistory history_;
   SnapshotsUnderWay snapshots_;
-  Index trimmed_to_;  // The cache has no earlier entries.
   Index last_effect_;
   Index needed_from_{1};  // Until the first heartbeat, any member may lag.
   std::optional<env::Instant> absent_since_;

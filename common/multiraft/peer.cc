@@ -15,16 +15,6 @@ std::shared_ptr<LeaderLease> LeaseOf(const GroupSpec& spec) {
   return spec.lease != nullptr ? spec.lease : std::make_shared<LeaderLease>();
 }
 
-raftlog::SharedLogParts LogPartsOf(const PeerEnvironment& env) {
-  return {.engine = env.log_engine,
-          .cache = env.entry_cache,
-          .fetcher = env.fetcher,
-          .usage = env.log_usage,
-          .follower_read_bytes = env.config->max_append_bytes,
-          .apply_read_bytes = env.config->max_round_read_bytes / raftlog::LogFetcher::kReaders,
-          .catch_up_bytes = env.config->max_catch_up_bytes};
-}
-
 bool IsOnlyVoter(PeerId peer, const raft::ConfState& conf_state) {
   return conf_state.voters.size() == 1 && conf_state.voters[0] == peer &&
          conf_state.voters_outgoing.empty();
@@ -47,9 +37,9 @@ Peer::Peer(GroupSpec spec, PeerEnvironment* environment)
       incarnation_(++environment->last_incarnation),
       env_(environment),
       delegate_(std::move(spec.delegate)),
+      applied_(spec.applied),
       lease_(LeaseOf(spec), environment->config->LeaseLength()),
-      reads_(environment->config->election_timeout_ticks / 2),
-      applied_(spec.applied) {
+      reads_(environment->config->election_timeout_ticks / 2) {
   CHECK(delegate_ != nullptr && spec.state_machine != nullptr) << "region " << region_id_;
   ApplyRoundOf().tasks.push_back(StartApplying{
       .region_id = region_id_,
@@ -61,7 +51,7 @@ Peer::Peer(GroupSpec spec, PeerEnvironment* environment)
 }
 
 Peer::LoadedLog Peer::LoadLog(const GroupSpec& spec) {
-  absl::StatusOr<raftlog::GroupState> stored = env_->log_engine->Load(region_id_);
+  absl::StatusOr<raftlog::GroupState> stored = env_->logs.engine->Load(region_id_);
   bool is_new = false;
   if (absl::IsNotFound(stored.status())) {
     stored = raftlog::GroupState{};
@@ -93,12 +83,14 @@ void Peer::StartNode(const GroupSpec& spec) {
   const env::Instant first_truncation =
       env_->round.now + env::Duration(env_->random.Uniform(interval));
   const auto [stored, is_new] = LoadLog(spec);
-  log_ = std::make_unique<raftlog::GroupLog>(
-      region_id_, stored, LogPartsOf(*env_),
-      [this](PeerId to, Index min_index) { return truncator_->SnapshotFor(to, min_index); });
+  // A snapshot's data should be no newer than its position.
+  log_.emplace(region_id_, stored, &env_->logs, [this](PeerId to, Index min_index) {
+    const Index exact = std::min(writes_.unsaved, node_->commit());
+    return truncator_->SnapshotFor(to, std::max(min_index, exact));
+  });
   const bool only_voter =
       IsOnlyVoter(peer_id_, spec.conf_state) &&
-      !HasConfChange(*env_->log_engine, region_id_, applied_.index, stored.last.index);
+      !HasConfChange(*env_->logs.engine, region_id_, applied_.index, stored.last.index);
   const HostConfig& config = *env_->config;
   // Before its restart the peer may have answered a leader, which holds a lease for that.
   const bool may_have_promised = !is_new && !only_voter;
@@ -119,23 +111,24 @@ void Peer::StartNode(const GroupSpec& spec) {
       .vote_hold_off_ticks = may_have_promised ? config.election_timeout_ticks : 0,
       .message_pool = &env_->spare.messages,
   };
-  auto node = raft::RawNode::Create(node_config, stored.hard_state, spec.conf_state, applied_.index,
-                                    log_.get());
-  CHECK_OK(node.status()) << "region " << region_id_;
-  node_ = *std::move(node);
+  const raft::HardState& state = stored.hard_state;
+  CHECK_OK(raft::RawNode::Check(node_config, state, spec.conf_state, applied_.index, *log_))
+      << "region " << region_id_;
+  node_.emplace(node_config, state, spec.conf_state, applied_.index, &*log_);
   const PeerContext context{.region_id = region_id_,
                             .id = peer_id_,
                             .env = env_,
                             .delegate = delegate_.get(),
-                            .log = log_.get(),
-                            .node = node_.get(),
+                            .log = &*log_,
+                            .node = &*node_,
                             .applied = &applied_};
   proposer_.emplace(context);
   truncator_.emplace(context, first_truncation);
   hibernation_.emplace(context, &lease_);
   term_ = node_->term();
-  writes_.term = stored.hard_state.term;
-  writes_.vote = stored.hard_state.vote;
+  writes_.term = state.term;
+  writes_.vote = state.vote;
+  if (config.hibernate_after_ticks > 0) writes_.unsaved = stored.last.index;
   env_->metrics->groups.Increment();
 
   delegate_->OnStart(this);
@@ -184,9 +177,7 @@ GroupStatus Peer::Status() const {
 }
 
 void Peer::Touch() {
-  if (listed_.touched || retired_) return;
-  listed_.touched = true;
-  env_->touched.push_back(this);
+  if (!std::exchange(listed_.touched, true) && !retired_) env_->touched.push_back(this);
 }
 
 void Peer::Propose(Proposal proposal) {
@@ -195,6 +186,7 @@ void Peer::Propose(Proposal proposal) {
   if (retired_) return std::move(proposal.callback)(env_->tenant->GroupNotFound(region_id_));
   if (proposal.conf_change || soft_state_.role != raft::Role::kLeader) Wake();
   proposer_->Add(std::move(proposal));
+  listed_.has_proposals = true;
   Touch();
 }
 
@@ -216,6 +208,7 @@ void Peer::AddRead(ReadRequest read) {
   if (node_->role() == raft::Role::kLeader) Wake();
   env_->metrics->reads_by_index.Increment();
   reads_.Add(std::move(read));
+  listed_.has_reads = true;
   Touch();
 }
 
@@ -265,6 +258,28 @@ void Peer::Step(net::Envelope&& envelope, bool overloaded) {
   Touch();
 }
 
+void Peer::StepRow(net::Envelope&& append, bool overloaded) {
+  listed_.framed = net::Row(append).last.index;
+  // As it is advanced here, the worker need not list it.
+  const bool was_touched = std::exchange(listed_.touched, true);
+  Step(std::move(append), overloaded);
+  Advance();
+  listed_.touched |= was_touched;
+}
+
+bool Peer::TryTellCommit(raft::EntryId entry) {
+  if (!HasApplied(entry)) return false;
+  commit_.told = std::max(commit_.told, entry.index);
+  if (entry.index == applied_.index) commit_.withheld_bytes = 0;
+  return true;
+}
+
+void Peer::LearnCommit(raft::EntryId entry) {
+  if (entry.index <= applied_.index) return;
+  node_->LearnCommit(entry);
+  node_->commit() < entry.index ? Watch() : Touch();
+}
+
 // The lease saves a follower's read a round of heartbeats, as it does the leader's own.
 bool Peer::AnswersReadByLease(const raft::Message& message) {
   const auto* read = std::get_if<raft::ReadIndexRequest>(&message.body);
@@ -286,7 +301,7 @@ void Peer::OnPersisted(PersistedAppend&& append) {
   if (append.snapshot) {
     // Before the node is notified and returns entries that follow the snapshot.
     proposer_->appended().OnSnapshot(append.snapshot->meta.index);
-    ApplyRoundOf().tasks.push_back(ApplySnapshot{region_id_, *std::move(append.snapshot)});
+    ApplyRoundOf().tasks.push_back(ApplySnapshot{region_id_, std::move(*append.snapshot)});
   }
   node_->OnPersisted(append.token);
   for (raft::Message& message : append.to_self) node_->Step(std::move(message)).IgnoreError();
@@ -295,7 +310,7 @@ void Peer::OnPersisted(PersistedAppend&& append) {
 }
 
 void Peer::OnApplied(GroupApplied&& applied) {
-  if (applied.installed) {
+  if (applied.installed != nullptr) {
     truncator_->set_installing(false);
     delegate_->OnConfChanged(*applied.installed);
   }
@@ -315,12 +330,14 @@ void Peer::OnApplied(GroupApplied&& applied) {
     truncator_->OnEffect(event.index);
     delegate_->OnApplied(std::move(event.effect));
   }
-  if (!applied.events.empty() || applied.installed) NamePartners();
+  if (!applied.events.empty() || applied.installed != nullptr) NamePartners();
   applied_ = applied.at;
   HandOverBeforeLeavingJoint();
   node_->OnApplied(applied_.index);
-  reads_.Serve(applied_.index, env_->round.now);
+  delegate_->OnProgress(node_->commit(), applied_.index);
+  if (listed_.has_reads) reads_.Serve(applied_.index, env_->round.now);
   TellOwedCommit();
+  PlanDutiesAfterApply();
   Touch();
 }
 
@@ -349,17 +366,9 @@ void Peer::ReportUnreachable(StoreId store_id) {
   // A hibernated group finds out by itself whether one of its writes was lost.
   if (node_->role() != raft::Role::kLeader || hibernated()) return;
   for (const auto& [peer, progress] : node_->Status().progress) {
-    if (peer != peer_id_ && StoreOf(peer) == store_id) node_->ReportUnreachable(peer);
+    if (peer != peer_id_ && StoreOf(*delegate_, peer) == store_id) node_->ReportUnreachable(peer);
   }
   Touch();
-}
-
-// Only the tenant maps peers to stores, so it is asked to address an empty message.
-StoreId Peer::StoreOf(PeerId peer) const {
-  net::Envelope envelope;
-  envelope.region_id = region_id_;
-  envelope.message = {.from = peer_id_, .to = peer, .term = {}, .body = raft::AppendResponse{}};
-  return delegate_->AddressMessage(envelope) ? envelope.to_store : StoreId();
 }
 
 void Peer::NamePartners() {
@@ -369,7 +378,7 @@ void Peer::NamePartners() {
   }
   if (retired_) return;
   for (const PeerId voter : node_->conf_state().voters) {
-    const StoreId store = voter == peer_id_ ? StoreId() : StoreOf(voter);
+    const StoreId store = voter == peer_id_ ? StoreId() : StoreOf(*delegate_, voter);
     if (store == StoreId() || store == env_->config->store_id) continue;
     listed_.partners.push_back(store);
     ++partners[store];

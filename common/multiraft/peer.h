@@ -23,6 +23,7 @@
 #include <vector>
 
 #include "absl/container/inlined_vector.h"
+#include "common/base/prefetch.h"
 #include "common/multiraft/fitness.h"
 #include "common/multiraft/hibernation.h"
 #include "common/multiraft/host.h"
@@ -50,17 +51,31 @@ class Peer final : public PeerHandle {
   PeerDelegate& delegate() { return *delegate_; }
   LogTruncator& truncator() { return *truncator_; }
   GroupStatus Status() const;
+  // Loads what a steady append needs into the CPU's cache, without waiting for it.
+  void Prefetch() const {
+    flotilla::Prefetch(this, reinterpret_cast<const char*>(&hibernation_ + 1) -
+                                 reinterpret_cast<const char*>(this));
+  }
 
   // --- Inputs -----------------------------------------------------------------------------------
   void AddRead(ReadRequest read);
   // `overloaded`: too much waits to be applied; entries are dropped as if the network had.
   void Step(net::Envelope&& envelope, bool overloaded);
+  // The same for a row of a frame (frame_sender.h). The peer responds before it returns.
+  void StepRow(net::Envelope&& append, bool overloaded);
+  // These are the calls of FramedPeers.
+  bool HasApplied(raft::EntryId entry) const {
+    return applied_.term == entry.term && applied_.index >= entry.index;
+  }
+  bool TryTellCommit(raft::EntryId entry);
+  void LearnCommit(raft::EntryId entry);
+  void Watch();
   // Called when the worker's schedule has this peer due.
   void Tick();
   // Something has happened to the group, which may leave it periodic work.
   void NoteUse();
   void OnDeparture(const Departure& departure);
-  void OnSessionsEnded();
+  void OnSessionsChanged();
   // Called each tick while this host has a handicap.
   void MaybeResign();
   // Takes this peer off the worker's list of logs if its own is empty, and returns whether it is.
@@ -68,22 +83,22 @@ class Peer final : public PeerHandle {
   void OnPersisted(PersistedAppend&& append);
   void OnApplied(GroupApplied&& applied);
   void OnFetched(raftlog::FetchedEntries fetched);
-  // Transfers leadership if the target confirms that it could lead immediately; otherwise does
-  // nothing.
+  // Transfers leadership only if the target confirms that it could lead immediately.
   absl::Status OfferLeadership(PeerId target);
   void ReportSnapshot(PeerId to, bool succeeded);
   void ReportUnreachable(StoreId store_id);
 
   // The group is being removed: pending requests are answered, and the Raft node stops.
   void Retire();
-  // Handles entries that were still being applied when the peer retired: other regions may depend
-  // on their effects, such as a split's children. REQUIRES: retired.
+  // Other regions may depend on the effects of its last entries, such as a split. REQUIRES:
+  // retired.
   void OnAppliedLate(GroupApplied applied);
 
   // PeerHandle.
   const raft::RawNode& node() const override { return *node_; }
   Index applied() const override { return applied_.index; }
   bool hibernated() const override { return hibernation_->hibernated(); }
+  bool IsAbsent(PeerId member) const override { return hibernation_->IsAbsent(member); }
   bool IsAiling(StoreId store) const override { return env_->health.monitor->IsAiling(store); }
   void Propose(Proposal proposal) override;
   void Campaign() override;
@@ -105,8 +120,7 @@ class Peer final : public PeerHandle {
   void Touch();
   ApplyRound& ApplyRoundOf();
   void StartReads();
-  // Returns 0 if the store is not known.
-  StoreId StoreOf(PeerId peer) const;
+  void TrimCache();
   void NamePartners();
   void ListLog();
   // Returns false if the message is for the node.
@@ -123,6 +137,7 @@ class Peer final : public PeerHandle {
   void TellCommitWithoutHeartbeats();
   // Periodic work, whether the group is hibernated or not.
   void DoDuties();
+  void PlanDutiesAfterApply();
   // These return the numbers of ticks, for a hibernated peer.
   uint64_t NextDuties() const;
   uint64_t NextTick() const;
@@ -136,6 +151,7 @@ class Peer final : public PeerHandle {
   bool OutlivesSnapshots(const raft::EntryList& entries) const;
   bool DelaysResponse(raft::Message& message);
   void HandleAppend(raft::LogAppend&& append);
+  void SendWhenDurable(raft::Message&& message);
   void HandleCommitted(raft::EntryList&& entries);
   void Send(raft::Message&& message);
   bool Outgoing(raft::Message& message, net::Envelope& envelope);
@@ -155,26 +171,29 @@ class Peer final : public PeerHandle {
   std::optional<Unfitness> unfitness() const;
   PeerId FittestOf(std::vector<PeerId> successors) const;
 
-  // Constant after construction.
+  // All that a steady append needs lies in this one allocation, and that comes first.
   const RegionId region_id_;
   const PeerId peer_id_;
   const Incarnation incarnation_;
   PeerEnvironment* const env_;
   const std::unique_ptr<PeerDelegate> delegate_;
 
-  LeaseKeeper lease_;
-  std::unique_ptr<raftlog::GroupLog> log_;
-  std::unique_ptr<raft::RawNode> node_;
-  // These exist as soon as the node does.
-  std::optional<Proposer> proposer_;
-  std::optional<LogTruncator> truncator_;
-  std::optional<Hibernation> hibernation_;
-  ReadQueue reads_;
-
   raft::EntryId applied_;
   raft::SoftState soft_state_;
   Term term_;
   Term ready_term_;  // The last term for which OnLeaderReady was called.
+  bool retired_ = false;
+  // Where the worker's environment has this peer.
+  struct {
+    bool touched = false;
+    bool with_entries = false;
+    // False saves a look at the proposer, or at the queue of reads.
+    bool has_proposals = false;
+    bool has_reads = false;
+    // The worker's frames have the entries up to here, and will say if they need watching.
+    Index framed;
+    absl::InlinedVector<StoreId, 2> partners;
+  } listed_;
   struct {
     uint32_t under_way = 0;  // Appends handed to the log writer and not durable yet.
     // As last written.
@@ -183,6 +202,9 @@ class Peer final : public PeerHandle {
     // Differs from what was written by its commit index only.
     std::optional<raft::HardState> deferred;
     Index last_large;  // The end of the last append for which a narrow link would take seconds.
+    // The data may have the entries up to here without their position (ApplyEntries::may_defer).
+    Index unsaved;
+    Index uncached;  // The cache has only later entries.
   } writes_;
   struct {
     TickSchedule<Peer>::Ticket ticket;
@@ -194,12 +216,6 @@ class Peer final : public PeerHandle {
     uint32_t withheld = 0;
     env::Instant promised_until = env::Instant::min();
   } ticks_;
-  // The last time that this peer began to resign, and how often it has lately.
-  struct {
-    Term term;
-    uint64_t tick = 0;
-    uint32_t count = 0;
-  } resigned_;
   // As leader.
   struct {
     // Followers should know that this index is committed before the next heartbeat: a read waits
@@ -209,14 +225,23 @@ class Peer final : public PeerHandle {
     Index due;   // Appends carry the commit index up to here; heartbeats tell the rest.
     uint64_t withheld_bytes = 0;  // The size of the entries whose commit waits for a heartbeat.
   } commit_;
+
+  // These exist from StartNode on.
+  std::optional<raftlog::GroupLog> log_;
+  std::optional<raft::RawNode> node_;
+  std::optional<Proposer> proposer_;
+  std::optional<Hibernation> hibernation_;
+  LeaseKeeper lease_;
+  ReadQueue reads_;
   MessageCounts messages_sent_ = {};
-  // Where the worker's environment has this peer.
+  std::optional<LogTruncator> truncator_;
+
+  // The last time that this peer began to resign, and how often it has lately.
   struct {
-    bool touched = false;
-    bool with_entries = false;
-    absl::InlinedVector<StoreId, 2> partners;
-  } listed_;
-  bool retired_ = false;
+    Term term;
+    uint64_t tick = 0;
+    uint32_t count = 0;
+  } resigned_;
 };
 
 }  // namespace flotilla::multiraft

@@ -17,6 +17,8 @@
 #include "common/env/log_window.h"
 #include "common/multiraft/apply_task.h"
 #include "common/multiraft/command_frame.h"
+#include "common/multiraft/frame_receiver.h"
+#include "common/multiraft/frame_sender.h"
 #include "common/multiraft/health_monitor.h"
 #include "common/multiraft/host.h"
 #include "common/multiraft/host_metrics.h"
@@ -52,6 +54,14 @@ struct Round {
   std::vector<DurableCallback> durable_callbacks;
 
   std::vector<ApplyRound> apply;  // By apply worker.
+
+  // The metrics get these once a round, because each addition to them is an atomic operation.
+  struct {
+    uint64_t readies = 0;
+    uint64_t messages = 0;
+    uint64_t proposals = 0;
+    uint64_t entries = 0;
+  } counts;
 
   bool HasLogWrite() const {
     return !changes.empty() || !after_durable.empty() || !appends.empty() ||
@@ -89,15 +99,14 @@ struct PeerEnvironment {
   const HostConfig* config = nullptr;
   const env::Clock* clock = nullptr;
   const Tenant* tenant = nullptr;
-  const raftlog::LogEngine* log_engine = nullptr;
+  raftlog::SharedLogParts logs;
   LogFlusher* flusher = nullptr;
-  raftlog::LogUsage* log_usage = nullptr;
   const disk::DiskReserve* disk = nullptr;
   uint64_t total_log_limit = 0;  // TotalLogLimit, as of this tick.
   HostMetrics* metrics = nullptr;
   env::SlowLog* slow_log = nullptr;
-  raftlog::EntryCache* entry_cache = nullptr;
-  raftlog::LogFetcher* fetcher = nullptr;
+  FrameSender* frame_sender = nullptr;
+  FrameReceiver* frame_receiver = nullptr;
   env::Random random{0};
   uint64_t next_read_id = 0;
   Incarnation last_incarnation;
@@ -146,6 +155,14 @@ struct PeerContext {
   raft::RawNode* node = nullptr;
   const raft::EntryId* applied = nullptr;
 };
+
+// Returns 0 if the store is not known. Only the tenant maps peers to stores, so it is asked to
+// address an empty message.
+inline StoreId StoreOf(PeerDelegate& delegate, PeerId peer) {
+  net::Envelope envelope;
+  envelope.message = {.from = {}, .to = peer, .term = {}, .body = raft::AppendResponse{}};
+  return delegate.AddressMessage(envelope) ? envelope.to_store : StoreId();
+}
 
 }  // namespace flotilla::multiraft
 

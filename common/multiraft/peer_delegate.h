@@ -33,6 +33,8 @@ class PeerHandle {
   virtual Index applied() const = 0;
   // The group is hibernated: sessions between its stores replace its heartbeats (hibernation.h).
   virtual bool hibernated() const = 0;
+  // The group hibernates without this member, whose store is away.
+  virtual bool IsAbsent(PeerId /*member*/) const { return false; }
   // By the probes between hosts, which know it seconds before PD does (HealthMonitor::IsAiling).
   virtual bool IsAiling(StoreId store) const = 0;
   virtual void Propose(Proposal proposal) = 0;
@@ -94,14 +96,17 @@ class PeerDelegate {
   virtual void OnLeaderReady(Term term) = 0;
   // An effect of an applied command, in log order and visible; also while the group is removed.
   virtual void OnApplied(std::unique_ptr<AppliedEffect> effect) = 0;
+  // More entries were applied.
+  virtual void OnProgress(Index /*commit*/, Index /*applied*/) {}
   virtual void OnConfChanged(const raft::ConfState& conf_state) = 0;
   // Does the tenant allow the group to hibernate? Called on each member, and again with each
   // OnTick.
   virtual bool MayHibernate() const { return true; }
-  // A hibernation has ended. Until now all members were alive, or up to an election timeout ago.
+  // A hibernation is ending. Until now the members that were not absent were alive, or up to an
+  // election timeout ago.
   virtual void OnWake() {}
-  // After each tick of the group. While it is hibernated, only within a second after it was used,
-  // and at NextTick.
+  // After each tick of the group. While it is hibernated, only at NextTick, which is asked again
+  // after a write, and within a second after any other use.
   virtual void OnTick() = 0;
   virtual env::Instant NextTick() const { return env::Instant::max(); }
   // The group is removed from the host; no more calls.

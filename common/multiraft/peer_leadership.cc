@@ -30,7 +30,7 @@ std::optional<Unfitness> Peer::unfitness() const {
   const uint32_t doublings =
       leads_again && writes_.last_large > node_->commit() ? resigned_.count : 0;
   const uint64_t patience_ms = 2 * handicap->election_timeout_ms << doublings;
-  const auto store_of = [this](PeerId voter) { return StoreOf(voter); };
+  const auto store_of = [this](PeerId voter) { return StoreOf(*delegate_, voter); };
   return FindUnfitness(*handicap, node_->conf_state(), store_of, patience_ms);
 }
 

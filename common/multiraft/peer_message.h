@@ -108,8 +108,8 @@ struct PersistedAppend {
   RegionId region_id;
   Incarnation incarnation;
   raft::PersistToken token;
-  // The snapshot of the append, to be installed now.
-  std::optional<raft::Snapshot> snapshot;
+  // The snapshot of the append, to be installed now. It is null if there is none.
+  std::unique_ptr<raft::Snapshot> snapshot;
   // What the append promised the node itself.
   std::vector<raft::Message> to_self;
 };

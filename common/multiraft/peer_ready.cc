@@ -1,5 +1,6 @@
 // The part of Peer that handles the node's Readys. See peer.h.
 #include <algorithm>
+#include <memory>
 #include <optional>
 #include <utility>
 #include <variant>
@@ -23,7 +24,12 @@ bool HoldsConfChange(const raft::EntryList& entries) {
 
 void Peer::Advance() {
   listed_.touched = false;
-  proposer_->ProposeWaiting([this](PeerId successor) { StartTransfer(successor).IgnoreError(); });
+  if (std::exchange(listed_.has_proposals, false)) {
+    const Index last = node_->last_index();
+    proposer_->ProposeWaiting([this](PeerId successor) { StartTransfer(successor).IgnoreError(); });
+    // What has refused them may be a reason to wake.
+    if (node_->last_index() == last) NoteUse();
+  }
   StartReads();
   while (node_->HasReady()) {
     // Before anything leaves: what is sent now must find the lease as it is.
@@ -37,13 +43,25 @@ void Peer::Advance() {
   MaybeLeaderReady();
   UpdateLease();
   log_->DropFetched();
-  NoteUse();
+  TrimCache();
+  listed_.has_reads = listed_.has_reads && !reads_.empty();
+  if (node_->last_index() > listed_.framed || listed_.has_reads) NoteUse();
+}
+
+// Drops the cached entries that are applied and that no follower needs. The log keeps them much
+// longer, until the data engine flushes.
+void Peer::TrimCache() {
+  if (writes_.uncached == applied_.index) return;
+  writes_.uncached = applied_.index;
+  if (node_->role() == raft::Role::kLeader)
+    writes_.uncached = std::min(applied_.index, node_->MinMatch());
+  log_->Uncache(writes_.uncached);
 }
 
 // --- Reads ---------------------------------------------------------------------------------------
 
 void Peer::StartReads() {
-  if (!reads_.WantsRound()) return;
+  if (!listed_.has_reads || !reads_.WantsRound()) return;
   const raft::ReadId id(++env_->next_read_id);
   if (node_->ReadIndex(id).ok()) {
     reads_.BeginRound(id);
@@ -64,6 +82,7 @@ void Peer::OnRoleMayHaveChanged() {
              leads(now) ? "leads" : "no longer leads; now in", node_->term());
   }
   if (now.role == raft::Role::kCandidate) env_->metrics->elections_started.Increment();
+  if (!leads(now)) lease_.OnNotLeader();
   soft_state_ = now;
   term_ = node_->term();
   commit_ = {};
@@ -71,10 +90,8 @@ void Peer::OnRoleMayHaveChanged() {
 }
 
 void Peer::UpdateLease() {
-  if (node_->role() != raft::Role::kLeader) {
-    lease_.OnNotLeader();
-    return;
-  }
+  // During hibernation sessions renew the lease, and the peer wakes before anything could end it.
+  if (node_->role() != raft::Role::kLeader || hibernated()) return;
   lease_.OnLeader(node_->term());
   if (node_->lead_transferee() != PeerId()) lease_.OnTransferBegun();
   lease_.OnRoundBegun(node_->HeartbeatRound(), env_->round.now);
@@ -90,7 +107,7 @@ void Peer::MaybeLeaderReady() {
 }
 
 void Peer::HandleReady(raft::Ready&& ready) {
-  env_->metrics->readies.Increment();
+  ++env_->round.counts.readies;
   for (raft::Message& message : ready.messages) Send(std::move(message));
   env_->spare.messages.Return(ready.messages);
   DeferCommit(ready.append, HoldsConfChange(ready.committed) || OutlivesSnapshots(ready.committed));
@@ -188,7 +205,7 @@ void Peer::HandleAppend(raft::LogAppend&& append) {
   done.region_id = region_id_;
   done.incarnation = incarnation_;
   done.token = append.token;
-  done.snapshot = append.snapshot;
+  if (append.snapshot) done.snapshot = std::make_unique<raft::Snapshot>(*append.snapshot);
   raftlog::LogChange change = log_->Submit(append);
   if (done.snapshot) {
     truncator_->set_installing(true);
@@ -196,20 +213,30 @@ void Peer::HandleAppend(raft::LogAppend&& append) {
   }
   if (writes) env_->round.changes.push_back(std::move(change));
   for (raft::Message& message : messages) {
-    net::Envelope envelope;
     if (message.to == peer_id_) {
       env_->spare.messages.Lend(done.to_self);
       done.to_self.push_back(std::move(message));
-    } else if (Outgoing(message, envelope)) {
-      env_->round.after_durable.push_back(std::move(envelope));
+    } else {
+      SendWhenDurable(std::move(message));
     }
   }
   env_->spare.messages.Return(messages);
   ++writes_.under_way;
 }
 
+void Peer::SendWhenDurable(raft::Message&& message) {
+  net::Envelope envelope;
+  if (Outgoing(message, envelope) && !env_->frame_receiver->TryAcknowledge(envelope))
+    env_->round.after_durable.push_back(std::move(envelope));
+}
+
 void Peer::HandleCommitted(raft::EntryList&& entries) {
-  ApplyEntries task{.region_id = region_id_, .entries = std::move(entries), .pending = {}};
+  ApplyRound& round = ApplyRoundOf();
+  auto& task = std::get<ApplyEntries>(round.tasks.emplace_back(std::in_place_type<ApplyEntries>));
+  task.region_id = region_id_;
+  task.entries = std::move(entries);
+  task.may_defer = hibernated();
+  if (task.may_defer) writes_.unsaved = task.entries.back().index;
   for (const raft::Entry& entry : task.entries) {
     task.bytes += entry.data.size() + sizeof(raft::Entry);
     if (auto pending = proposer_->appended().TakeCommitted({entry.term, entry.index})) {
@@ -221,9 +248,7 @@ void Peer::HandleCommitted(raft::EntryList&& entries) {
   }
   if (node_->role() == raft::Role::kLeader) WithholdCommit(task.entries.back().index, task.bytes);
   ticks_.committed_bytes += task.bytes;
-  ApplyRound& round = ApplyRoundOf();
   round.bytes += task.bytes;
-  round.tasks.emplace_back(std::move(task));
 }
 
 bool Peer::Outgoing(raft::Message& message, net::Envelope& envelope) {
@@ -249,7 +274,7 @@ bool Peer::Outgoing(raft::Message& message, net::Envelope& envelope) {
   envelope.message = std::move(message);
   if (delegate_->AddressMessage(envelope)) {
     hibernation_->AddNotice(envelope);
-    env_->metrics->messages_sent.Increment();
+    ++env_->round.counts.messages;
     ++messages_sent_[envelope.message.body.index()];
     return true;
   }
@@ -270,7 +295,12 @@ void Peer::Send(raft::Message&& message) {
     return;
   }
   if (carries_snapshot && delegate_->SendSnapshot(envelope)) return;
+  if (hibernated() && env_->frame_sender->TryAdd(envelope)) {
+    listed_.framed = std::get<raft::AppendRequest>(envelope.message.body).entries.back().index;
+    return;
+  }
   env_->round.messages.push_back(std::move(envelope));
+  NoteUse();
   // An inline snapshot that is lost is found out by the probe that follows it.
   if (carries_snapshot) truncator_->OnSnapshotSent(to, true);
 }

@@ -9,7 +9,7 @@
 namespace flotilla::multiraft {
 namespace {
 
-// After so much, a hibernated peer does not wait a second to trim its cache and its log.
+// After so much, a hibernated peer does not wait a second to truncate its log.
 constexpr uint64_t kBytesUntilDuties = 64 << 10;
 
 }  // namespace
@@ -95,7 +95,6 @@ void Peer::DoDuties() {
   ticks_.committed_bytes = 0;
   delegate_->OnTick();
   truncator_->MaybeTruncate();
-  truncator_->TrimCache();
 }
 
 uint64_t Peer::NextDuties() const {
@@ -121,22 +120,39 @@ void Peer::NoteUse() {
   TickBy(NextTick());
 }
 
+// Most writes leave no periodic work, and the peer would be out of the CPU's cache by then.
+void Peer::PlanDutiesAfterApply() {
+  if (!hibernated()) return;
+  if (ticks_.committed_bytes >= kBytesUntilDuties) return NoteUse();
+  const uint64_t soonest = env_->schedule.now() + env_->duty_ticks;
+  if (ticks_.duties_at <= soonest) return;
+  ticks_.duties_at = std::min(ticks_.duties_at, std::max(soonest, NextDuties()));
+  if (ticks_.duties_at < ticks_.ticket.due) TickBy(ticks_.duties_at);
+}
+
+void Peer::Watch() {
+  listed_.framed = Index();
+  TickBy(env_->schedule.now() + 1);
+}
+
 void Peer::OnDeparture(const Departure& departure) {
   if (hibernation_->IsEndedBy(departure)) Wake();
 }
 
-void Peer::OnSessionsEnded() {
-  if (hibernation_->HasLostSession()) Wake();
+void Peer::OnSessionsChanged() {
+  if (hibernation_->HaveSessionsChanged()) Wake();
 }
 
 void Peer::Wake() {
   const bool was_hibernated = hibernated();
+  if (was_hibernated) delegate_->OnWake();
   const std::optional<Hibernation::Awakening> awakening = hibernation_->Wake();
   if (!awakening.has_value()) return;
   ticks_.promised_until = std::max(ticks_.promised_until, awakening->promised_until);
   TickNode(awakening->ticks);
   ticks_.duties_at = 0;
-  if (was_hibernated) delegate_->OnWake();
+  if (was_hibernated && writes_.unsaved != Index())
+    ApplyRoundOf().tasks.push_back(SavePosition{region_id_});
   TickBy(env_->schedule.now() + 1);
   Touch();
 }

@@ -24,7 +24,6 @@ absl::Status Proposer::Check(const Proposal& proposal) const {
 }
 
 void Proposer::ProposeWaiting(Transfer transfer) {
-  if (waiting_.empty()) return;
   // The callers answered here are not affected by a stop in the middle of it.
   std::vector<Proposal> proposing = std::exchange(waiting_, {});
   Frames frames;
@@ -80,8 +79,8 @@ void Proposer::ProposeFrames(Frames& frames) {
                      frame.came});
       ++index;
     }
-    peer_.env->metrics->proposals.Increment(static_cast<double>(proposals));
-    peer_.env->metrics->entries_proposed.Increment(static_cast<double>(frames.size()));
+    peer_.env->round.counts.proposals += proposals;
+    peer_.env->round.counts.entries += frames.size();
   } else {
     const absl::Status error = ProposalError(status);
     for (Frame& frame : frames) {
@@ -117,8 +116,8 @@ void Proposer::ProposeConfChange(Proposal proposal, Transfer transfer) {
   pending.waiters.push_back(
       {proposal.deadline, std::move(proposal.callback), std::move(proposal.settled)});
   appended_.Add(std::move(pending));
-  peer_.env->metrics->proposals.Increment();
-  peer_.env->metrics->entries_proposed.Increment();
+  ++peer_.env->round.counts.proposals;
+  ++peer_.env->round.counts.entries;
 }
 
 absl::Status Proposer::ProposalError(const absl::Status& status) const {

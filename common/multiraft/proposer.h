@@ -25,7 +25,7 @@ class Proposer {
     peer_.env->spare.proposals.Lend(waiting_);
     waiting_.push_back(std::move(proposal));
   }
-  // Appends or refuses what was added.
+  // Appends or refuses what was added since the last call.
   void ProposeWaiting(Transfer transfer);
   // Appended proposals whose deadline has passed are undetermined.
   void Expire();
@@ -49,9 +49,9 @@ class Proposer {
   void ProposeConfChange(Proposal proposal, Transfer transfer);
   absl::Status ProposalError(const absl::Status& status) const;
 
-  const PeerContext peer_;
   std::vector<Proposal> waiting_;
   ProposalQueue appended_;
+  const PeerContext peer_;
 };
 
 }  // namespace flotilla::multiraft

@@ -12,14 +12,22 @@ namespace flotilla::multiraft {
 
 RaftWorker::RaftWorker(int number, WorkerInbox* inbox, WorkerSinks sinks,
                        PeerEnvironment environment)
-    : name_(absl::StrCat("raft-", number)),
+    : number_(number),
+      name_(absl::StrCat("raft-", number)),
       inbox_(inbox),
       sinks_(std::move(sinks)),
       entry_cache_(environment.config->entry_cache_bytes / environment.config->raft_workers),
       env_(std::move(environment)),
+      frame_sender_(env_.config->store_id, env_.config->raft_workers, env_.random.Fork("frames"),
+                    this, &env_.round.messages),
       gatherer_(env_.config->gather_from, env_.config->max_gather_time) {
   env_.tenant = sinks_.tenant;
-  env_.entry_cache = &entry_cache_;
+  env_.logs.cache = &entry_cache_;
+  env_.logs.follower_read_bytes = env_.config->max_append_bytes;
+  env_.logs.apply_read_bytes = env_.config->max_round_read_bytes / raftlog::LogFetcher::kReaders;
+  env_.logs.catch_up_bytes = env_.config->max_catch_up_bytes;
+  env_.frame_sender = &frame_sender_;
+  env_.frame_receiver = &frame_receiver_;
   env_.next_read_id = env_.random.Next() >> 1;
   env_.duty_ticks = static_cast<uint32_t>(
       std::clamp<int64_t>(std::chrono::seconds(1) / env_.config->tick_interval, 1, 10));
@@ -50,7 +58,7 @@ bool RaftWorker::RunOnce() {
   }
   env_.touched.clear();
   Flush();
-  if (fetched_bytes_ > 0) env_.fetcher->Release(std::exchange(fetched_bytes_, 0));
+  if (fetched_bytes_ > 0) env_.logs.fetcher->Release(std::exchange(fetched_bytes_, 0));
   return false;
 }
 
@@ -76,6 +84,14 @@ void RaftWorker::ProposeGathered() {
 // Submit to the log writer first. What an applied entry writes to another group's log must not be
 // durable before this group's commit of that entry is (Peer::DeferCommit).
 void RaftWorker::Flush() {
+  frame_sender_.EndRound();
+  const auto count = [](metrics::Counter& counter, uint64_t& number) {
+    if (number > 0) counter.Increment(static_cast<double>(std::exchange(number, 0)));
+  };
+  count(env_.metrics->readies, env_.round.counts.readies);
+  count(env_.metrics->messages_sent, env_.round.counts.messages);
+  count(env_.metrics->proposals, env_.round.counts.proposals);
+  count(env_.metrics->entries_proposed, env_.round.counts.entries);
   if (!env_.round.messages.empty()) sinks_.transport->SendAll(env_.round.messages);
   if (env_.round.HasLogWrite()) SubmitLogWrite();
   for (size_t i = 0; i < env_.round.apply.size(); ++i) {
@@ -100,11 +116,6 @@ void RaftWorker::SubmitLogWrite() {
   sinks_.log_writer->Submit(std::move(write));
 }
 
-Peer* RaftWorker::Find(RegionId region_id) const {
-  auto it = peers_.find(region_id);
-  return it == peers_.end() ? nullptr : it->second.get();
-}
-
 Peer* RaftWorker::Find(RegionId region_id, Incarnation incarnation) const {
   Peer* peer = Find(region_id);
   return peer != nullptr && peer->incarnation() == incarnation ? peer : nullptr;
@@ -127,6 +138,13 @@ void RaftWorker::Propose(ProposeRequest& message) {
   }
 }
 
+// A busy group has many proposals in a row.
+void RaftWorker::Handle(ProposeRequest& message) {
+  if (std::exchange(last_proposed_, message.region_id) != message.region_id)
+    Prefetch(message.region_id);
+  gatherer_.Add(std::move(message));
+}
+
 void RaftWorker::Handle(IndexRead& message) {
   if (Peer* peer = Find(message.region_id)) {
     peer->AddRead(std::move(message.read));
@@ -136,16 +154,18 @@ void RaftWorker::Handle(IndexRead& message) {
 }
 
 void RaftWorker::Handle(Received& message) {
-  const RegionId region_id = message.envelope.region_id;
-  if (std::holds_alternative<raft::AppendResponse>(message.envelope.message.body))
-    env_.health.contacts.answered_appends.insert(message.envelope.from_store);
-  if (Peer* peer = Find(region_id)) {
-    peer->Step(std::move(message.envelope), /*overloaded=*/IsBehind(2));
-  } else if (stopping_.contains(region_id)) {
-    env_.metrics->messages_dropped.Increment();
-  } else {
-    sinks_.tenant->OnMessageToUnknownGroup(std::move(message.envelope));
-  }
+  net::Envelope& envelope = message.envelope;
+  if (net::IsFrame(envelope)) return OnFrame(envelope);
+  if (std::holds_alternative<raft::AppendResponse>(envelope.message.body))
+    env_.health.contacts.answered_appends.insert(envelope.from_store);
+  Peer* const peer = Find(envelope.region_id);
+  if (peer == nullptr) return OnMessageToAbsent(std::move(envelope));
+  peer->Step(std::move(envelope), /*overloaded=*/IsBehind(2));
+}
+
+void RaftWorker::OnMessageToAbsent(net::Envelope&& envelope) {
+  if (stopping_.contains(envelope.region_id)) return env_.metrics->messages_dropped.Increment();
+  sinks_.tenant->OnMessageToUnknownGroup(std::move(envelope));
 }
 
 void RaftWorker::Handle(StartGroup& message) {
@@ -154,7 +174,7 @@ void RaftWorker::Handle(StartGroup& message) {
       << "region " << region_id << " is added twice";
   auto peer = std::make_unique<Peer>(std::move(*message.spec), &env_);
   in_order_.push_back(peer.get());
-  peers_.emplace(region_id, std::move(peer));
+  peers_[region_id] = {std::move(peer), &in_order_.back()->delegate()};
 }
 
 void RaftWorker::Handle(StopGroup& message) {
@@ -166,10 +186,10 @@ void RaftWorker::Handle(StopGroup& message) {
     FinishStop(region_id, std::move(request));
     return;
   }
-  Peer* peer = it->second.get();
+  Peer* peer = it->second.peer.get();
   std::replace(env_.touched.begin(), env_.touched.end(), peer, static_cast<Peer*>(nullptr));
   in_order_.erase(std::find(in_order_.begin(), in_order_.end(), peer));
-  request.peer = std::move(it->second);
+  request.peer = std::move(it->second.peer);
   peers_.erase(it);
   peer->Retire();
   // The log is cleared only when no entry of the group is under way to the data any more.
@@ -220,7 +240,7 @@ void RaftWorker::TruncateLogs() {
   const auto is_due = [this](const TruncateAll& one) { return one.not_before <= env_.round.now; };
   const bool has_flushed = std::erase_if(truncations_, is_due) > 0;
   const bool is_tight = env_.schedule.now() % env_.duty_ticks == 0 &&
-                        env_.log_usage->bytes() > env_.config->max_total_log_bytes / 2;
+                        env_.logs.usage->bytes() > env_.config->max_total_log_bytes / 2;
   if (!has_flushed && !is_tight) return;
   std::erase_if(env_.with_entries, [has_flushed](Peer* peer) {
     has_flushed ? peer->truncator().TruncateBeforeFlush() : peer->truncator().MaybeTruncate();
@@ -262,10 +282,10 @@ void RaftWorker::Handle(PeerWork& message) {
 }
 
 void RaftWorker::Handle(TickAll&) {
-  env_.metrics->log_bytes.Set(static_cast<double>(env_.log_usage->bytes()));
+  env_.metrics->log_bytes.Set(static_cast<double>(env_.logs.usage->bytes()));
   env::DiskSpace space{.capacity = UINT64_MAX, .available = UINT64_MAX};
   if (env_.disk != nullptr) space = {env_.disk->capacity(), env_.disk->available()};
-  env_.total_log_limit = TotalLogLimit(*env_.config, *env_.log_usage, space);
+  env_.total_log_limit = TotalLogLimit(*env_.config, *env_.logs.usage, space);
   env_.metrics->log_limit_bytes.Set(static_cast<double>(env_.total_log_limit));
   env_.withheld_bytes = 0;
   // Followers catch up slowly even if other groups keep the apply queue long.
@@ -276,6 +296,8 @@ void RaftWorker::Handle(TickAll&) {
   env_.health.handicap = env_.health.monitor->handicap();
   // The peers that these wake get this tick too, which they must not have counted yet.
   FollowSessions();
+  frame_sender_.Tick();
+  frame_receiver_.Tick();
   if (env_.health.handicap != nullptr) {
     for (Peer* peer : in_order_) peer->MaybeResign();
   }
@@ -287,11 +309,11 @@ void RaftWorker::Handle(TickAll&) {
 }
 
 void RaftWorker::FollowSessions() {
-  const bool has_lost_one = env_.sessions.Update([this](const Departure& departure) {
+  const bool have_changed = env_.sessions.Update([this](const Departure& departure) {
     if (Peer* peer = Find(departure.region_id)) peer->OnDeparture(departure);
   });
-  if (!has_lost_one) return;
-  for (Peer* peer : in_order_) peer->OnSessionsEnded();
+  if (!have_changed) return;
+  for (Peer* peer : in_order_) peer->OnSessionsChanged();
 }
 
 // Where more heartbeats leave at once than a receiver has room for, those of the groups that are

@@ -36,7 +36,7 @@ struct WorkerSinks {
   Tenant* tenant = nullptr;
 };
 
-class RaftWorker final : public env::Stage {
+class RaftWorker final : public env::Stage, private FramedPeers {
  public:
   // `environment` holds what the worker's peers share; its sinks' fields are filled in here. All
   // pointers must outlive the worker.
@@ -58,7 +58,13 @@ class RaftWorker final : public env::Stage {
     std::unique_ptr<Peer> peer;
   };
 
-  void Handle(ProposeRequest& message) { gatherer_.Add(std::move(message)); }
+  struct Slot {
+    std::unique_ptr<Peer> peer;
+    // The peer's, so that both can be loaded into the CPU's cache at once.
+    const PeerDelegate* delegate = nullptr;
+  };
+
+  void Handle(ProposeRequest& message);
   void Handle(IndexRead& message);
   void Handle(Received& message);
   void Handle(StartGroup& message);
@@ -77,8 +83,21 @@ class RaftWorker final : public env::Stage {
   void Handle(GroupStopped& message);
   void Handle(raftlog::FetchedEntries& message);
 
+  // Frames (raft_worker_frames.cc).
+  void OnFrame(const net::Envelope& frame);
+  bool HasApplied(const net::Row& row) override;
+  bool TryTellCommit(const net::Row& row) override;
+  void LearnCommit(const net::Row& row) override;
+  void StepAcceptance(net::Envelope&& acceptance) override;
+  void Watch(RegionId region_id) override;
+  void Prefetch(RegionId region_id) override;
+
+  void OnMessageToAbsent(net::Envelope&& envelope);
   // Null when the group is not here.
-  Peer* Find(RegionId region_id) const;
+  Peer* Find(RegionId region_id) const {
+    const auto it = peers_.find(region_id);
+    return it == peers_.end() ? nullptr : it->second.peer.get();
+  }
   // The peer that the completion belongs to; null when it left meanwhile.
   Peer* Find(RegionId region_id, Incarnation incarnation) const;
   // True if the apply queue or the log write queue exceeds `times` its limit.
@@ -94,6 +113,7 @@ class RaftWorker final : public env::Stage {
   void Flush();
   void SubmitLogWrite();
 
+  const size_t number_;
   const std::string name_;
   WorkerInbox* const inbox_;
   const WorkerSinks sinks_;
@@ -101,9 +121,12 @@ class RaftWorker final : public env::Stage {
   double reported_cache_bytes_ = 0;
   uint64_t fetched_bytes_ = 0;  // Taken in this round.
   PeerEnvironment env_;
+  FrameSender frame_sender_;
+  FrameReceiver frame_receiver_{this, &env_.round.after_durable};
   std::vector<PeerMessage> taken_;
   ProposalGatherer gatherer_;
-  absl::flat_hash_map<RegionId, std::unique_ptr<Peer>> peers_;
+  RegionId last_proposed_;
+  absl::flat_hash_map<RegionId, Slot> peers_;
   // Peers in the order in which they were added, so that work on all of them is deterministic.
   std::vector<Peer*> in_order_;
   std::vector<StoreId> unreachable_;      // Reported in this round.

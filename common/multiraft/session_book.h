@@ -35,9 +35,10 @@ class SessionBook {
   SessionBook(StoreLiveness* liveness, int raft_worker)
       : liveness_(liveness), raft_worker_(raft_worker) {}
 
-  // Returns whether a session has ended.
+  // Returns whether a session has begun or ended.
   bool Update(absl::FunctionRef<void(const Departure&)> on_departure) {
     std::map<StoreId, std::shared_ptr<Session>> ended = std::exchange(open_, {});
+    bool has_new = false;
     for (const SessionState& state : liveness_->TakeSessions(raft_worker_)) {
       std::shared_ptr<Session>& session = open_[state.store];
       if (const auto known = ended.find(state.store);
@@ -45,12 +46,13 @@ class SessionBook {
         session = std::move(ended.extract(known).mapped());
       } else {
         session = std::make_shared<Session>(state);
+        has_new = true;
       }
       for (const Departure& departure : state.departures) on_departure(departure);
       session->support.store(state.supported_until, std::memory_order_release);
     }
     for (const auto& [store, session] : ended) session->is_over = true;
-    return !ended.empty();
+    return has_new || !ended.empty();
   }
 
   // Null: there is none with that store.

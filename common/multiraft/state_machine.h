@@ -7,8 +7,9 @@
 // replay after a crash, must come to the same state.
 //
 // Its calls, in the order of the log: Apply or ApplyConfChange for every committed entry after
-// GroupSpec::applied, PersistApplied before each write of the shared batch, InstallSnapshot in
-// place of entries that are gone. docs/internals/state_machine.md makes a tenant step by step.
+// GroupSpec::applied, PersistApplied or DeferApplied before each write of the shared batch,
+// InstallSnapshot in place of entries that are gone. docs/internals/state_machine.md makes a tenant
+// step by step.
 #ifndef FLOTILLA_COMMON_MULTIRAFT_STATE_MACHINE_H_
 #define FLOTILLA_COMMON_MULTIRAFT_STATE_MACHINE_H_
 
@@ -36,6 +37,9 @@ struct CommandResult {
   absl::Status status;
   std::string payload;                    // For the proposer's callback.
   std::unique_ptr<AppliedEffect> effect;  // May be null.
+  // The command has only overwritten keys, whatever they held. A run of such commands gives the
+  // same state if it is replayed over any part of its own results.
+  bool is_idempotent = false;
 };
 
 class ApplyContext {
@@ -57,6 +61,8 @@ class StateMachine {
  public:
   virtual ~StateMachine() = default;
 
+  // Apply will be called soon (common/base/prefetch.h).
+  virtual void Prefetch() const {}
   // Applies one proposed command. Writes to context.batch() only.
   virtual CommandResult Apply(ApplyContext& context, std::string_view command) = 0;
 
@@ -74,6 +80,10 @@ class StateMachine {
   // Adds to the batch that everything up to `applied` is in the state. Called after the commands of
   // a batch, so that the position is written in the same batch as the data.
   virtual void PersistApplied(ApplyContext& context, raft::EntryId applied) = 0;
+
+  // Instead of that, if all commands since the last PersistApplied were idempotent. The stored
+  // position then lags the data for some seconds, and a crash replays from there.
+  virtual void DeferApplied(raft::EntryId /*applied*/) {}
 
   // Replaces the whole state by the snapshot's, whose position becomes the applied one. It is
   // flushed before the group resumes, together with those of other groups. Must be repeatable after

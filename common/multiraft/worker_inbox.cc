@@ -1,9 +1,13 @@
 #include "common/multiraft/worker_inbox.h"
 
+#include <algorithm>
+
 namespace flotilla::multiraft {
 
 bool WorkerInbox::TryPush(PeerMessage&& message) {
-  weight_.fetch_add(1, std::memory_order_relaxed);
+  const auto* const received = std::get_if<Received>(&message);
+  const uint32_t rows = received == nullptr ? 0 : received->envelope.framed_messages;
+  weight_.fetch_add(std::max(1u, rows), std::memory_order_relaxed);
   return inbox_.TryPush(std::move(message)) && OnPushed();
 }
 

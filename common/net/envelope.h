@@ -11,6 +11,11 @@
 
 namespace flotilla::net {
 
+// The largest term, index or heartbeat round that is taken from the network. At a million a second
+// a group reaches it in 146,000 years; a forged one would else bring the last of 64 bits, after
+// which no election is possible.
+inline constexpr uint64_t kMaxRaftNumber = uint64_t{1} << 62;
+
 // The region's epoch as its sender knows it (public protocol metapb.RegionEpoch): conf_ver counts
 // changes of peers, version counts splits and merges.
 struct Epoch {
@@ -35,6 +40,9 @@ struct Envelope {
   // On a heartbeat that offers hibernation, or a response that accepts it: the sender's epoch in
   // its session with the receiver (common/multiraft/hibernation.h). 0: it does neither.
   uint64_t session_epoch = 0;
+  // If this is not 0, `context` is a frame (frame.h) that counts as so many messages. The region
+  // and the body then only select the connection and the worker.
+  uint32_t framed_messages = 0;
   raft::Message message;
 };
 
@@ -50,6 +58,7 @@ inline Envelope MakeProbe(StoreId from, StoreId to, Bytes probe, bool is_beside_
   return envelope;
 }
 inline bool IsProbe(const Envelope& envelope) { return envelope.region_id == RegionId(); }
+inline bool IsFrame(const Envelope& envelope) { return envelope.framed_messages != 0; }
 
 }  // namespace flotilla::net
 

@@ -16,7 +16,7 @@
 #include <cstdint>
 
 #include "common/raft/inflights.h"
-#include "common/raft/raw_node.h"
+#include "common/raft/node_status.h"
 
 namespace flotilla::raft {
 

@@ -37,29 +37,22 @@ uint64_t NextRandom(uint64_t& state) {
 
 Raft::Raft(const Config& config, const HardState& hard_state, const ConfState& conf_state,
            Index applied, LogReader* reader)
-    : config_(config),
-      term_(hard_state.term),
+    : term_(hard_state.term),
       vote_(hard_state.vote),
-      conf_(conf_state),
-      conf_restored_at_(applied),
+      hold_off_until_tick_(config.vote_hold_off_ticks),
       log_(reader, hard_state.commit, applied, config.max_unapplied_bytes,
            !config.dialect.async_storage_writes),
-      hold_off_until_tick_(config.vote_hold_off_ticks),
+      config_(config),
+      conf_(conf_state),
+      conf_restored_at_(applied),
       random_state_(config.random_seed) {
   BecomeFollower(term_, PeerId(0));
 }
 
-Role Raft::role() const {
-  return std::visit(Overloaded{[](const FollowerRole&) { return Role::kFollower; },
-                               [](const PreCandidateRole&) { return Role::kPreCandidate; },
-                               [](const CandidateRole&) { return Role::kCandidate; },
-                               [](const LeaderRole&) { return Role::kLeader; }},
-                    role_);
-}
-
-PeerId Raft::leader() const {
-  if (const auto* follower = std::get_if<FollowerRole>(&role_)) return follower->leader;
-  return std::holds_alternative<LeaderRole>(role_) ? config_.id : PeerId(0);
+// A leader has the progress of each member at hand.
+bool Raft::HasMember(PeerId peer) const {
+  if (const LeaderRole* leader = leader_role()) return leader->tracker.Find(peer) != nullptr;
+  return IsMember(conf_, peer);
 }
 
 // --- Ticks --------------------------------------------------------------------------------------
@@ -76,7 +69,7 @@ void Raft::Tick() {
 
 void Raft::TickElection() {
   ++election_elapsed_ticks_;
-  const bool promotable = IsVoter(conf_, id()) && !log_.unstable().snapshot().has_value();
+  const bool promotable = IsVoter(conf_, id()) && log_.unstable().snapshot() == nullptr;
   const uint32_t delay = is_reluctant_ ? config_.max_silence_ticks() : 0;
   if (!promotable || election_elapsed_ticks_ < randomized_timeout_ticks_ + delay) return;
   election_elapsed_ticks_ = 0;

@@ -13,10 +13,10 @@
 
 #include "absl/status/status.h"
 #include "common/raft/conf_change.h"
+#include "common/raft/config.h"
 #include "common/raft/membership.h"
 #include "common/raft/node_status.h"
 #include "common/raft/raft_log.h"
-#include "common/raft/raw_node.h"
 #include "common/raft/role.h"
 #include "common/raft/types.h"
 
@@ -34,7 +34,7 @@ struct Outbox {
 
 class Raft {
  public:
-  // REQUIRES: a valid config, and a state that RawNode::Create has checked.
+  // REQUIRES: a valid config, and a state that RawNode::Check accepts.
   Raft(const Config& config, const HardState& hard_state, const ConfState& conf_state,
        Index applied, LogReader* reader);
 
@@ -49,6 +49,7 @@ class Raft {
   void SetReluctant(bool is_reluctant) { is_reluctant_ = is_reluctant; }
   void ForgetLeader();
   void TellCommit();
+  void LearnCommit(EntryId committed);
   void SendHeartbeats();
   void SendPostponed();
   void ReportUnreachable(PeerId peer);
@@ -69,8 +70,12 @@ class Raft {
   const Config& config() const { return config_; }
   PeerId id() const { return config_.id; }
   Term term() const { return term_; }
-  Role role() const;
-  PeerId leader() const;
+  Role role() const { return static_cast<Role>(role_.index()); }
+  PeerId leader() const {
+    if (const auto* follower = std::get_if<FollowerRole>(&role_)) return follower->leader;
+    return role() == Role::kLeader ? id() : PeerId(0);
+  }
+  bool HasMember(PeerId peer) const;
   HardState hard_state() const { return {term_, vote_, log_.committed()}; }
   SoftState soft_state() const { return {leader(), role()}; }
   const ConfState& conf_state() const { return conf_; }
@@ -157,23 +162,24 @@ class Raft {
   void ExpireForwardedReads();
   void DropReadsOf(const RoleState& role);
 
-  const Config config_;
+  // What a steady append needs comes first.
   Term term_;
   PeerId vote_;
-  ConfState conf_;
-  Index conf_restored_at_;  // Changes up to here are in conf_ already.
-  RaftLog log_;
-  RoleState role_;
-  Outbox outbox_;
-
   uint64_t ticks_ = 0;  // Since creation.
+  // Until this tick requests for votes are ignored (Config::vote_hold_off_ticks).
+  uint64_t hold_off_until_tick_;
   // Ticks since the leader's last message, the last granted vote or (on a leader) the last check of
   // the quorum.
   uint32_t election_elapsed_ticks_ = 0;
   uint32_t randomized_timeout_ticks_ = 0;
+  Outbox outbox_;
+  RaftLog log_;
+  RoleState role_;
+  const Config config_;
+  ConfState conf_;
+
+  Index conf_restored_at_;  // Changes up to here are in conf_ already.
   bool is_reluctant_ = false;
-  // Until this tick requests for votes are ignored (Config::vote_hold_off_ticks).
-  uint64_t hold_off_until_tick_;
   uint64_t random_state_;
 };
 

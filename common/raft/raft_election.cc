@@ -13,7 +13,7 @@ void Raft::Campaign() { StartElection(config_.pre_vote ? Election::kPreVote : El
 
 bool Raft::MayCampaign() const {
   if (std::holds_alternative<LeaderRole>(role_)) return false;
-  if (!IsVoter(conf_, id()) || log_.unstable().snapshot().has_value()) return false;
+  if (!IsVoter(conf_, id()) || log_.unstable().snapshot() != nullptr) return false;
   // A committed change of membership that is not applied yet may have changed the voters: an
   // election among the old members could then win beside one among the new ones.
   return !log_.HasUnappliedConfChange();
@@ -133,7 +133,7 @@ void Raft::CommitByVote(const Message& message) {
   if (const auto* response = std::get_if<VoteResponse>(&message.body)) commit = response->commit;
   // What holds a committed entry is equal to the committed log up to there (log matching), whatever
   // the terms of the two nodes are.
-  if (!config_.dialect.commit_by_vote || commit.index <= log_.committed() || !log_.Matches(commit))
+  if (commit.index <= log_.committed() || !config_.dialect.commit_by_vote || !log_.Matches(commit))
     return;
   log_.CommitTo(commit.index);
   // With a change of membership among what is committed now, the election would ask the wrong

@@ -61,11 +61,6 @@ Index RaftLog::first_index() const {
   return first.has_value() ? *first : reader_->first_index();
 }
 
-Index RaftLog::last_index() const {
-  std::optional<Index> last = unstable_.LastIndex();
-  return last.has_value() ? *last : reader_->last_index();
-}
-
 EntryId RaftLog::last() const {
   const Index index = last_index();
   std::optional<Term> term = TermAt(index);
@@ -75,6 +70,7 @@ EntryId RaftLog::last() const {
 
 std::optional<Term> RaftLog::TermAt(Index index) const {
   if (std::optional<Term> term = unstable_.TermAt(index); term.has_value()) return term;
+  if (index == stable_.index && stable_.term != Term(0)) return stable_.term;
   // The term just before the first entry is known: appends are matched against it.
   if (index + 1 < first_index() || index > last_index()) return std::nullopt;
   absl::StatusOr<Term> term = reader_->TermAt(index);
@@ -114,7 +110,7 @@ EntryList RaftLog::DurableEntries(Index low, Index high, uint64_t max_bytes) con
 }
 
 absl::StatusOr<Snapshot> RaftLog::SnapshotFor(PeerId to) const {
-  if (unstable_.snapshot().has_value()) return *unstable_.snapshot();
+  if (unstable_.snapshot() != nullptr) return *unstable_.snapshot();
   return reader_->SnapshotFor(to, first_index() - 1);
 }
 
@@ -131,6 +127,7 @@ Index RaftLog::Append(EntryList&& entries) {
   if (entries.empty()) return last_index();
   // Committed entries are never replaced (thesis 3.6.3, state machine safety).
   CHECK_GT(entries.front().index, committed_) << "an append would replace a committed entry";
+  if (entries.front().index <= stable_.index) stable_ = {};
   unstable_.Append(std::move(entries));
   return last_index();
 }
@@ -151,7 +148,12 @@ std::optional<Index> RaftLog::MaybeAppend(EntryId prev, EntryList&& entries, Ind
 
 void RaftLog::Restore(const Snapshot& snapshot) {
   committed_ = snapshot.meta.index;
+  stable_ = {};
   unstable_.Restore(snapshot);
+}
+
+void RaftLog::StableTo(EntryId id) {
+  if (unstable_.StableTo(id)) stable_ = id;
 }
 
 void RaftLog::CommitTo(Index index) {
@@ -167,7 +169,7 @@ Index RaftLog::MaxAppliable() const {
 
 bool RaftLog::HasNextCommitted() const {
   // Nothing is applied before a snapshot that is still being written, and nothing beside it.
-  if (apply_paused_ || unstable_.snapshot().has_value()) return false;
+  if (apply_paused_ || unstable_.snapshot() != nullptr) return false;
   if (applying_ >= MaxAppliable()) return false;
   return applying_ + 1 >= unstable_.offset() || reader_->MayReadForApply(applying_ + 1);
 }

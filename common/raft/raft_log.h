@@ -30,7 +30,7 @@ class RaftLog {
 
   // --- The whole log ---
   Index first_index() const;
-  Index last_index() const;
+  Index last_index() const { return unstable_.end() - 1; }
   EntryId last() const;
   // nullopt: compacted away or not there yet.
   std::optional<Term> TermAt(Index index) const;
@@ -70,7 +70,7 @@ class RaftLog {
   // --- Persisting ---
   const UnstableLog& unstable() const { return unstable_; }
   void MarkInProgress() { unstable_.MarkInProgress(); }
-  void StableTo(EntryId id) { unstable_.StableTo(id); }
+  void StableTo(EntryId id);
   void SnapshotStable(Index index) { unstable_.SnapshotStable(index); }
 
   // --- Applying ---
@@ -95,6 +95,8 @@ class RaftLog {
   const uint64_t max_unapplied_bytes_;
   const bool apply_unstable_;
   UnstableLog unstable_;
+  // The last durable entry, against which the next append is matched; {0, 0}: ask the reader.
+  EntryId stable_;
   Index committed_;
   Index applying_;
   Index applied_;

@@ -28,7 +28,7 @@ absl::Status Raft::OnForwardedProposal(ForwardedProposal proposal) {
 
 absl::Status Raft::ProposeAsLeader(EntryList&& entries) {
   LeaderRole& leader = AsLeader();
-  if (!IsMember(conf_, id())) {
+  if (!HasMember(id())) {
     return absl::FailedPreconditionError("the leader is not a member any more");
   }
   if (leader.transferee != PeerId(0)) {
@@ -111,7 +111,7 @@ void Raft::SwitchTo(const MembershipChange& change) {
 }
 
 void Raft::LeaveJointIfDue() {
-  if (!conf_.auto_leave || !std::holds_alternative<LeaderRole>(role_)) return;
+  if (!std::holds_alternative<LeaderRole>(role_) || !conf_.auto_leave) return;
   if (log_.applied() < AsLeader().pending_conf_index) return;
   // Refused while leadership is being transferred: then the next leader does it, or we do with the
   // next applied entry.

@@ -222,6 +222,12 @@ void Raft::TellCommit() {
   if (std::holds_alternative<LeaderRole>(role_)) BroadcastAppend();
 }
 
+// By log matching, a log that has a committed entry has all committed entries before it.
+void Raft::LearnCommit(EntryId committed) {
+  if (AsFollower() != nullptr && committed.index > log_.committed() && log_.Matches(committed))
+    log_.CommitTo(committed.index);
+}
+
 void Raft::SendHeartbeats() {
   if (!std::holds_alternative<LeaderRole>(role_)) return;
   AsLeader().heartbeat_elapsed = 0;

@@ -7,7 +7,6 @@
 #include "common/base/check.h"
 #include "common/base/status_macros.h"
 #include "common/raft/membership.h"
-#include "common/raft/raft.h"
 
 namespace flotilla::raft {
 namespace {
@@ -23,72 +22,46 @@ bool IsAnswer(const Message& message) {
 
 }  // namespace
 
-absl::Status Config::Validate() const {
-  if (id == PeerId(0)) return absl::InvalidArgumentError("raft config: id must not be 0");
-  if (heartbeat_ticks == 0) {
-    return absl::InvalidArgumentError("raft config: heartbeat_ticks must be at least 1");
-  }
-  if (election_timeout_ticks <= heartbeat_ticks) {
-    return absl::InvalidArgumentError(
-        "raft config: election_timeout_ticks must be more than heartbeat_ticks");
-  }
-  if (max_inflight_messages == 0 || max_inflight_bytes == 0) {
-    return absl::InvalidArgumentError("raft config: the window of inflights must not be empty");
-  }
-  if (max_unapplied_bytes == 0) {
-    return absl::InvalidArgumentError("raft config: max_unapplied_bytes must be at least 1");
-  }
-  if (dialect.lease_based_reads && !check_quorum) {
-    return absl::InvalidArgumentError("raft config: lease_based_reads needs check_quorum");
-  }
-  if (vote_hold_off_ticks > election_timeout_ticks) {
-    return absl::InvalidArgumentError(
-        "raft config: vote_hold_off_ticks must not exceed election_timeout_ticks");
-  }
-  return absl::OkStatus();
+absl::Status RawNode::Check(const Config& config, const HardState& hard_state,
+                            const ConfState& conf_state, Index applied, const LogReader& log) {
+  RETURN_IF_ERROR(config.Validate());
+  RETURN_IF_ERROR(ValidateConfState(conf_state));
+  const Index commit = std::max(hard_state.commit, applied);
+  if (commit <= log.last_index()) return absl::OkStatus();
+  return absl::DataLossError("raft log of peer " + std::to_string(config.id.value()) + " ends at " +
+                             std::to_string(log.last_index().value()) +
+                             ", before the commit index " + std::to_string(commit.value()));
 }
+
+// A snapshot or truncation up to `truncated` was applied, and what is applied was committed: the
+// hard state that says so may not have been written yet.
+RawNode::RawNode(const Config& config, const HardState& hard_state, const ConfState& conf_state,
+                 Index applied, LogReader* log)
+    : told_hard_state_{hard_state.term, hard_state.vote,
+                       std::max({hard_state.commit, applied, log->truncated().index})},
+      raft_(config, told_hard_state_, conf_state, std::max(applied, log->truncated().index), log) {}
 
 absl::StatusOr<std::unique_ptr<RawNode>> RawNode::Create(const Config& config,
                                                          const HardState& hard_state,
                                                          const ConfState& conf_state, Index applied,
                                                          LogReader* log) {
-  CHECK(log != nullptr);
-  RETURN_IF_ERROR(config.Validate());
-  RETURN_IF_ERROR(ValidateConfState(conf_state));
-  // A snapshot or truncation up to `truncated` was applied, and what is applied was committed: the
-  // hard state that says so may not have been written yet.
-  applied = std::max(applied, log->truncated().index);
-  HardState state = hard_state;
-  state.commit = std::max(state.commit, applied);
-  if (state.commit > log->last_index()) {
-    return absl::DataLossError("raft log of peer " + std::to_string(config.id.value()) +
-                               " ends at " + std::to_string(log->last_index().value()) +
-                               ", before the commit index " + std::to_string(state.commit.value()));
-  }
-  return std::unique_ptr<RawNode>(
-      new RawNode(std::make_unique<Raft>(config, state, conf_state, applied, log)));
+  RETURN_IF_ERROR(Check(config, hard_state, conf_state, applied, *log));
+  return std::make_unique<RawNode>(config, hard_state, conf_state, applied, log);
 }
-
-RawNode::RawNode(std::unique_ptr<Raft> raft)
-    : raft_(std::move(raft)),
-      told_soft_state_(raft_->soft_state()),
-      told_hard_state_(raft_->hard_state()) {}
-
-RawNode::~RawNode() = default;
 
 // --- Inputs -------------------------------------------------------------------------------------
 
-void RawNode::Tick() { raft_->Tick(); }
+void RawNode::Tick() { raft_.Tick(); }
 
 absl::Status RawNode::Step(Message&& message) {
-  if (IsAnswer(message) && !IsMember(raft_->conf_state(), message.from)) {
+  if (IsAnswer(message) && !raft_.HasMember(message.from)) {
     return absl::NotFoundError("peer " + std::to_string(message.from.value()) + " is no member");
   }
-  return raft_->Step(std::move(message));
+  return raft_.Step(std::move(message));
 }
 
 absl::Status RawNode::Campaign() {
-  raft_->Campaign();
+  raft_.Campaign();
   return absl::OkStatus();
 }
 
@@ -96,47 +69,45 @@ absl::Status RawNode::Propose(Payloads payloads) {
   if (payloads.empty()) return absl::InvalidArgumentError("nothing proposed");
   EntryList entries(payloads.size());
   for (size_t i = 0; i < payloads.size(); ++i) entries[i].data = std::move(payloads[i]);
-  return raft_->Propose(std::move(entries));
+  return raft_.Propose(std::move(entries));
 }
 
 absl::Status RawNode::ProposeConfChange(const ConfChange& change) {
   EntryList entries(1);
   entries[0].type = EntryType::kConfChange;
   entries[0].data = EncodeConfChange(change);
-  return raft_->Propose(std::move(entries));
+  return raft_.Propose(std::move(entries));
 }
 
-absl::Status RawNode::ReadIndex(ReadId read_id) { return raft_->ReadIndex(read_id); }
-void RawNode::TransferLeadership(PeerId target) { raft_->TransferLeadership(target); }
-void RawNode::Resign(PeerId successor) { raft_->Resign(successor); }
-void RawNode::SetReluctant(bool is_reluctant) { raft_->SetReluctant(is_reluctant); }
-void RawNode::ForgetLeader() { raft_->ForgetLeader(); }
-void RawNode::TellCommit() { raft_->TellCommit(); }
-void RawNode::SendHeartbeats() { raft_->SendHeartbeats(); }
-void RawNode::SendPostponed() { raft_->SendPostponed(); }
-void RawNode::ReportUnreachable(PeerId peer) { raft_->ReportUnreachable(peer); }
-void RawNode::ReportSilence(PeerId peer, uint32_t ticks) { raft_->ReportSilence(peer, ticks); }
-void RawNode::ReportSnapshot(PeerId peer, bool succeeded) {
-  raft_->ReportSnapshot(peer, succeeded);
-}
+absl::Status RawNode::ReadIndex(ReadId read_id) { return raft_.ReadIndex(read_id); }
+void RawNode::TransferLeadership(PeerId target) { raft_.TransferLeadership(target); }
+void RawNode::Resign(PeerId successor) { raft_.Resign(successor); }
+void RawNode::SetReluctant(bool is_reluctant) { raft_.SetReluctant(is_reluctant); }
+void RawNode::ForgetLeader() { raft_.ForgetLeader(); }
+void RawNode::TellCommit() { raft_.TellCommit(); }
+void RawNode::SendHeartbeats() { raft_.SendHeartbeats(); }
+void RawNode::SendPostponed() { raft_.SendPostponed(); }
+void RawNode::ReportUnreachable(PeerId peer) { raft_.ReportUnreachable(peer); }
+void RawNode::ReportSilence(PeerId peer, uint32_t ticks) { raft_.ReportSilence(peer, ticks); }
+void RawNode::ReportSnapshot(PeerId peer, bool succeeded) { raft_.ReportSnapshot(peer, succeeded); }
 void RawNode::SetRandomizedElectionTimeout(uint32_t ticks) {
-  raft_->SetRandomizedElectionTimeout(ticks);
+  raft_.SetRandomizedElectionTimeout(ticks);
 }
 
 // --- Outputs ------------------------------------------------------------------------------------
 
 bool RawNode::HasReady() const {
-  const Outbox& outbox = raft_->outbox();
-  const RaftLog& log = raft_->log();
+  const Outbox& outbox = raft_.outbox();
+  const RaftLog& log = raft_.log();
   return !outbox.messages.empty() || !outbox.after_persist.empty() || !outbox.reads.empty() ||
          !outbox.dropped_reads.empty() || log.unstable().HasNewEntries() ||
          log.unstable().HasNewSnapshot() || log.HasNextCommitted() ||
-         raft_->soft_state() != told_soft_state_ || raft_->hard_state() != told_hard_state_;
+         raft_.soft_state() != told_soft_state_ || raft_.hard_state() != told_hard_state_;
 }
 
 Ready RawNode::TakeReady() {
-  RaftLog& log = raft_->log();
-  Outbox& outbox = raft_->outbox();
+  RaftLog& log = raft_.log();
+  Outbox& outbox = raft_.outbox();
   Ready ready{.soft_state = {},
               .append = {.snapshot = {},
                          .entries = log.unstable().NewEntries(),
@@ -147,19 +118,19 @@ Ready RawNode::TakeReady() {
               .committed = log.TakeCommitted(),
               .reads = std::exchange(outbox.reads, {}),
               .dropped_reads = std::exchange(outbox.dropped_reads, {})};
-  if (SoftState soft_state = raft_->soft_state(); soft_state != told_soft_state_) {
+  if (SoftState soft_state = raft_.soft_state(); soft_state != told_soft_state_) {
     ready.soft_state = soft_state;
     told_soft_state_ = soft_state;
   }
   if (log.unstable().HasNewSnapshot()) {
-    ready.append.snapshot = log.unstable().snapshot();
+    ready.append.snapshot = *log.unstable().snapshot();
     ready.append.token.snapshot = ready.append.snapshot->meta.index;
   }
-  if (HardState hard_state = raft_->hard_state(); hard_state != told_hard_state_) {
+  if (HardState hard_state = raft_.hard_state(); hard_state != told_hard_state_) {
     ready.append.hard_state = hard_state;
     told_hard_state_ = hard_state;
   }
-  ready.append.token.term = raft_->term();
+  ready.append.token.term = raft_.term();
   if (!ready.append.empty() && log.unstable().has_entries()) ready.append.token.last = log.last();
   log.MarkInProgress();
   return ready;
@@ -184,27 +155,27 @@ Ready RawNode::TakeReady() {
 // calls durable. What a stale token leaves behind is not lost: each Ready that writes anything
 // carries the end of the log as of its own term, and a change of term is itself such a write, so a
 // later token covers the same entries.
-void RawNode::OnPersisted(const PersistToken& token) { raft_->OnPersisted(token); }
+void RawNode::OnPersisted(const PersistToken& token) { raft_.OnPersisted(token); }
 
-void RawNode::OnApplied(Index index) { raft_->OnApplied(index); }
+void RawNode::OnApplied(Index index) { raft_.OnApplied(index); }
 
 ConfState RawNode::ApplyConfChange(const ConfChange& change, Index index) {
-  return raft_->ApplyConfChange(change, index);
+  return raft_.ApplyConfChange(change, index);
 }
 
 // --- Views --------------------------------------------------------------------------------------
 
 NodeStatus RawNode::Status() const {
   NodeStatus status;
-  status.id = raft_->id();
-  status.hard_state = raft_->hard_state();
-  status.soft_state = raft_->soft_state();
-  status.applied = raft_->log().applied();
-  status.last_index = raft_->log().last_index();
-  status.conf_state = raft_->conf_state();
-  status.election_timer = raft_->election_timer();
+  status.id = raft_.id();
+  status.hard_state = raft_.hard_state();
+  status.soft_state = raft_.soft_state();
+  status.applied = raft_.log().applied();
+  status.last_index = raft_.log().last_index();
+  status.conf_state = raft_.conf_state();
+  status.election_timer = raft_.election_timer();
   status.lead_transferee = lead_transferee();
-  const LeaderRole* leader = raft_->leader_role();
+  const LeaderRole* leader = raft_.leader_role();
   if (leader == nullptr) return status;
   for (const auto& [peer, progress] : leader->tracker.all()) {
     status.progress[peer] = {.match = progress.match(),
@@ -218,34 +189,16 @@ NodeStatus RawNode::Status() const {
   return status;
 }
 
-Term RawNode::term() const { return raft_->term(); }
-Role RawNode::role() const { return raft_->role(); }
-PeerId RawNode::leader() const { return raft_->leader(); }
-
-PeerId RawNode::lead_transferee() const {
-  const LeaderRole* leader = raft_->leader_role();
-  return leader == nullptr ? PeerId(0) : leader->transferee;
-}
-
-Index RawNode::last_index() const { return raft_->log().last_index(); }
-Index RawNode::commit() const { return raft_->log().committed(); }
-Term RawNode::TermAt(Index index) const { return raft_->log().TermAt(index).value_or(Term(0)); }
+Term RawNode::TermAt(Index index) const { return raft_.log().TermAt(index).value_or(Term(0)); }
 
 bool RawNode::CommittedInOwnTerm() const {
-  return raft_->leader_role() != nullptr && raft_->CommittedInOwnTerm();
+  return raft_.leader_role() != nullptr && raft_.CommittedInOwnTerm();
 }
 
-const ConfState& RawNode::conf_state() const { return raft_->conf_state(); }
-
-uint64_t RawNode::HeartbeatRound() const {
-  const LeaderRole* leader = raft_->leader_role();
-  return leader == nullptr ? 0 : leader->heartbeat_round;
-}
-
-uint64_t RawNode::QuorumHeartbeatRound() const { return raft_->QuorumHeartbeatRound(); }
+uint64_t RawNode::QuorumHeartbeatRound() const { return raft_.QuorumHeartbeatRound(); }
 
 Index RawNode::MinMatch() const {
-  const LeaderRole* leader = raft_->leader_role();
+  const LeaderRole* leader = raft_.leader_role();
   if (leader == nullptr) return Index();
   Index min = last_index();
   for (const auto& [peer, progress] : leader->tracker.all()) {

@@ -8,124 +8,41 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "common/base/vector_pool.h"
 #include "common/raft/conf_change.h"
+#include "common/raft/config.h"
 #include "common/raft/log_reader.h"
 #include "common/raft/message.h"
 #include "common/raft/node_status.h"
+#include "common/raft/raft.h"
 #include "common/raft/ready.h"
 #include "common/raft/types.h"
 
 namespace flotilla::raft {
 
-inline constexpr uint64_t kNoLimit = UINT64_MAX;
-
-// Where Raft implementations differ. Servers use the defaults; the scenario scripts of tests/raft
-// describe another implementation's choices.
-struct Dialect {
-  // If two pre-candidates meet, the one with the older log (or, with equal logs, the lower id)
-  // gives up. Otherwise both would get the other's pre-vote and vote for themselves, and a group of
-  // three whose leader died would wait for a second election timeout.
-  bool yield_pre_votes = true;
-  // Vote requests wait until their term and log are durable. Otherwise a candidate that crashes may
-  // forget both, campaign in the same term with a shorter log, and win by votes that were given for
-  // the longer one (docs/internals/raft.md).
-  bool durable_vote_requests = true;
-  // Candidates and voters exchange their commit positions. A leader that has just removed or
-  // demoted itself may be the only peer that knows that this is committed; its followers then need
-  // its vote, and it refuses them because its log is longer, for ever.
-  bool commit_by_vote = true;
-  // Thesis 3.3: a request of an old term, also for a vote, is answered with the current term. A
-  // candidate may need the vote of a peer with a newer term, and learn that term from no other
-  // peer. False: old vote requests are ignored, and old leaders are answered only with check_quorum
-  // or pre_vote.
-  bool answer_old_terms = true;
-  // Thesis 6.2: a leader without responses from a quorum steps down after two election timeouts: by
-  // then the others could elect another one, and one response lost on a slow link costs no leader.
-  // False: it checks once per election timeout, and may step down after a single one.
-  bool bear_silence = true;
-  // False: committed entries may be handed out in the Ready that also persists them, because the
-  // host persists before it applies. True: only entries already reported durable are handed out.
-  bool async_storage_writes = true;
-  // Followers pass proposals on to their leader; otherwise FailedPrecondition.
-  bool forward_proposals = false;
-  bool step_down_on_removal = true;
-  // Refuse to propose a conf change while another one is pending, or one that does not fit. False:
-  // the host serializes and checks them itself; one that does not fit must not be applied.
-  bool validate_conf_changes = true;
-  // What becomes of a conf change that is refused. False: FailedPrecondition. True: an empty entry
-  // is proposed in its place, with success.
-  bool blank_refused_conf_changes = false;
-  // Answer ReadIndex from the leader's lease instead of a round of heartbeats. Trusts the ticks of
-  // all members; hosts that measure time use QuorumHeartbeatRound() instead.
-  bool lease_based_reads = false;
-};
-
-struct Config {
-  PeerId id;
-  // A follower that receives nothing from a leader for a random time in [election, 2 * election)
-  // ticks campaigns.
-  uint32_t election_timeout_ticks = 10;
-  // Must be less than the election timeout.
-  uint32_t heartbeat_ticks = 1;
-  // Draws the randomized election timeouts.
-  uint64_t random_seed = 0;
-
-  // Thesis 9.6: a candidate first asks whether it could win, so that a node that was cut off does
-  // not depose a leader when it comes back.
-  bool pre_vote = true;
-  // Thesis 6.2: a leader without responses from a quorum for max_silence_ticks() steps down,
-  // and followers with a live leader ignore vote requests. Leases depend on it.
-  bool check_quorum = true;
-
-  // Bytes of entries in one append message, at least one entry.
-  uint64_t max_append_bytes = 1 << 20;
-  // Append messages, and their bytes, on the way to one follower.
-  uint32_t max_inflight_messages = 256;
-  uint64_t max_inflight_bytes = kNoLimit;
-  // Bytes of proposed entries that are not committed yet; beyond it proposals are refused.
-  uint64_t max_uncommitted_bytes = kNoLimit;
-  // Bytes of committed entries handed out and not applied yet.
-  uint64_t max_unapplied_bytes = kNoLimit;
-
-  // A leader sends a new commit index immediately, by empty appends if there is nothing else to
-  // send. Otherwise followers learn it from the next append or heartbeat: fewer messages.
-  bool tell_commits_at_once = true;
-  // For so many ticks after its creation, and after a message from a leader, the node ignores vote
-  // requests, except those of a leadership transfer: before its restart, or before its term moved
-  // on, it may have acknowledged a leader that holds a lease. Leases by real time need it to be the
-  // election timeout, which it may not exceed; 0: only a known leader holds votes off.
-  uint32_t vote_hold_off_ticks = 0;
-
-  // The lists of messages of a Ready borrow from it, and the host returns them. It may be null.
-  VectorPool<Message>* message_pool = nullptr;
-
-  Dialect dialect{};
-
-  uint32_t max_silence_ticks() const { return 2 * election_timeout_ticks; }
-  absl::Status Validate() const;
-};
-
 using Payloads = absl::InlinedVector<Bytes, 1>;
-
-class Raft;
 
 class RawNode {
  public:
-  // `log` must outlive the node. `conf_state` is the configuration as of `applied`, the last entry
-  // that the tenant has durably applied. What is applied counts as committed, even if the hard
-  // state lags. InvalidArgument for a bad config or configuration; DataLoss when the log is shorter
-  // than what was committed or applied.
+  // `conf_state` is the configuration as of `applied`, the last entry that the tenant has durably
+  // applied. What is applied counts as committed, even if the hard state lags. InvalidArgument for
+  // a bad config or configuration; DataLoss when the log is shorter than what was committed or
+  // applied.
+  static absl::Status Check(const Config& config, const HardState& hard_state,
+                            const ConfState& conf_state, Index applied, const LogReader& log);
+  // `log` must outlive the node. REQUIRES: Check accepts the arguments.
+  RawNode(const Config& config, const HardState& hard_state, const ConfState& conf_state,
+          Index applied, LogReader* log);
+  // Does both.
   static absl::StatusOr<std::unique_ptr<RawNode>> Create(const Config& config,
                                                          const HardState& hard_state,
                                                          const ConfState& conf_state, Index applied,
                                                          LogReader* log);
-  ~RawNode();
 
   // --- Inputs -----------------------------------------------------------------------------------
   // Advances the logical clock by one tick.
@@ -165,6 +82,8 @@ class RawNode {
   // Leader: sends every follower an append, empty if there is nothing new, with the commit index.
   // Only needed without Config::tell_commits_at_once, for a follower that should not wait.
   void TellCommit();
+  // Follower: a leader has committed this entry. Nothing happens if the log does not have it.
+  void LearnCommit(EntryId committed) { raft_.LearnCommit(committed); }
   // Leader: a round of heartbeats now, and not only when it is due.
   void SendHeartbeats();
   // Leader: sends what its LogReader did not have in memory before (BytesForFollower).
@@ -194,16 +113,18 @@ class RawNode {
 
   // --- Views ------------------------------------------------------------------------------------
   NodeStatus Status() const;
-  Term term() const;
-  Role role() const;
-  PeerId leader() const;
-  PeerId lead_transferee() const;
-  Index last_index() const;
-  Index commit() const;
+  Term term() const { return raft_.term(); }
+  Role role() const { return raft_.role(); }
+  PeerId leader() const { return raft_.leader(); }
+  PeerId lead_transferee() const {
+    return raft_.leader_role() == nullptr ? PeerId(0) : raft_.leader_role()->transferee;
+  }
+  Index last_index() const { return raft_.log().last_index(); }
+  Index commit() const { return raft_.log().committed(); }
   Term TermAt(Index index) const;  // 0 when unknown.
   // True once this leader has committed an entry of its own term: its commit index is current.
   bool CommittedInOwnTerm() const;
-  const ConfState& conf_state() const;
+  const ConfState& conf_state() const { return raft_.conf_state(); }
 
   // Leases by real time (thesis 6.4.1). Every broadcast of heartbeats has a number, which the
   // followers echo. HeartbeatRound() is the number of the last broadcast in this term (0: none);
@@ -212,22 +133,27 @@ class RawNode {
   // election timeout from then on. Both are reset by a change of term. The latter is 0 for the rest
   // of a term in which this leader has sent a peer TimeoutNow (TransferLeadership), even if the
   // transfer was aborted: that message may still arrive. Expire a lease when starting one.
-  uint64_t HeartbeatRound() const;
+  uint64_t HeartbeatRound() const {
+    return raft_.leader_role() == nullptr ? 0 : raft_.leader_role()->heartbeat_round;
+  }
   uint64_t QuorumHeartbeatRound() const;
   // On a leader: the last index that all members, learners included, have acknowledged. Else 0.
   Index MinMatch() const;
+  // On a leader: what it knows of each member, itself included. Else it is empty.
+  std::span<const Tracker::Members::value_type> members() const {
+    if (raft_.leader_role() == nullptr) return {};
+    return raft_.leader_role()->tracker.all();
+  }
 
   // Replaces the randomized election timeout until it is redrawn (with the next change of role
   // or term). For scenario scripts.
   void SetRandomizedElectionTimeout(uint32_t ticks);
 
  private:
-  explicit RawNode(std::unique_ptr<Raft> raft);
-
-  std::unique_ptr<Raft> raft_;
   // As of the last Ready.
   SoftState told_soft_state_;
   HardState told_hard_state_;
+  Raft raft_;
 };
 
 }  // namespace flotilla::raft

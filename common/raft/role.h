@@ -38,8 +38,6 @@ struct CandidateRole {
 struct LeaderRole {
   explicit LeaderRole(Tracker t) : tracker(std::move(t)) {}
 
-  Tracker tracker;
-  ReadIndexQueue reads;
   uint32_t heartbeat_elapsed = 0;
   uint64_t heartbeat_round = 0;
   PeerId transferee;  // 0: none.
@@ -50,8 +48,11 @@ struct LeaderRole {
   Index pending_conf_index;
   // Payload bytes proposed in this term and not applied yet.
   uint64_t uncommitted_bytes = 0;
+  Tracker tracker;
+  ReadIndexQueue reads;
 };
 
+// The alternatives are in the order of Role.
 using RoleState = std::variant<FollowerRole, PreCandidateRole, CandidateRole, LeaderRole>;
 
 }  // namespace flotilla::raft

@@ -38,9 +38,10 @@ Tracker::Tracker(const Config& config, const ConfState& conf, Index last_index)
 }
 
 void Tracker::ChangeTo(const MembershipChange& change, Index last_index) {
-  std::erase_if(progress_, [&change](const Members::value_type& item) {
-    return !IsMember(change.conf_state, item.first);
-  });
+  const auto has_left = [&change](const auto& one) {
+    return !IsMember(change.conf_state, one.first);
+  };
+  progress_.erase(std::remove_if(progress_.begin(), progress_.end(), has_left), progress_.end());
   for (PeerId peer : change.added) {
     // Start from the end of the log: one probe finds out where it really ends.
     const Index next = std::max(last_index, Index(1));
@@ -51,11 +52,11 @@ void Tracker::ChangeTo(const MembershipChange& change, Index last_index) {
 }
 
 Progress& Tracker::Put(PeerId peer, Index match, Index next) {
-  std::erase_if(progress_, [peer](const Members::value_type& item) { return item.first == peer; });
   const auto after =
       std::find_if(progress_.begin(), progress_.end(),
                    [peer](const Members::value_type& item) { return item.first > peer; });
   const Inflights window(max_inflight_messages_, max_inflight_bytes_);
+  if (Progress* known = Find(peer)) return *known = Progress(match, next, window);
   return progress_.emplace(after, peer, Progress(match, next, window))->second;
 }
 

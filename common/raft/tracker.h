@@ -4,8 +4,9 @@
 
 #include <cstdint>
 #include <utility>
-#include <vector>
 
+#include "absl/container/inlined_vector.h"
+#include "common/raft/config.h"
 #include "common/raft/membership.h"
 #include "common/raft/progress.h"
 #include "common/raft/types.h"
@@ -15,7 +16,7 @@ namespace flotilla::raft {
 class Tracker {
  public:
   // Ordered by id, as the messages leave.
-  using Members = std::vector<std::pair<PeerId, Progress>>;
+  using Members = absl::InlinedVector<std::pair<PeerId, Progress>, 3>;
 
   // A new leader's view: nothing is known of others; its own log is matched and replicating.
   Tracker(const Config& config, const ConfState& conf, Index last_index);

@@ -7,25 +7,6 @@
 
 namespace flotilla::raft {
 
-std::optional<Index> UnstableLog::FirstIndex() const {
-  if (snapshot_.has_value()) return snapshot_->meta.index + 1;
-  return std::nullopt;
-}
-
-std::optional<Index> UnstableLog::LastIndex() const {
-  if (!entries_.empty()) return end() - 1;
-  if (snapshot_.has_value()) return snapshot_->meta.index;
-  return std::nullopt;
-}
-
-std::optional<Term> UnstableLog::TermAt(Index index) const {
-  if (index >= offset_ && index < end()) return entries_[index - offset_].term;
-  if (index < offset_ && snapshot_.has_value() && snapshot_->meta.index == index) {
-    return snapshot_->meta.term;
-  }
-  return std::nullopt;
-}
-
 void UnstableLog::Append(EntryList&& entries) {
   CHECK(!entries.empty());
   const Index from = entries.front().index;
@@ -48,7 +29,7 @@ void UnstableLog::Restore(const Snapshot& snapshot) {
   offset_ = snapshot.meta.index + 1;
   in_progress_ = offset_;
   entries_.clear();
-  snapshot_ = snapshot;
+  snapshot_ = std::make_unique<const Snapshot>(snapshot);
   snapshot_in_progress_ = false;
 }
 
@@ -60,20 +41,21 @@ EntryList UnstableLog::NewEntries() const {
 
 void UnstableLog::MarkInProgress() {
   in_progress_ = end();
-  if (snapshot_.has_value()) snapshot_in_progress_ = true;
+  if (snapshot_ != nullptr) snapshot_in_progress_ = true;
 }
 
-void UnstableLog::StableTo(EntryId id) {
+bool UnstableLog::StableTo(EntryId id) {
   // Entries that were replaced since, or are known to be durable already, are irrelevant.
-  if (id.index < offset_ || id.index >= end()) return;
-  if (entries_[id.index - offset_].term != id.term) return;
+  if (id.index < offset_ || id.index >= end()) return false;
+  if (entries_[id.index - offset_].term != id.term) return false;
   entries_.pop_front(id.index + 1 - offset_);
   offset_ = id.index + 1;
   in_progress_ = std::max(in_progress_, offset_);
+  return true;
 }
 
 void UnstableLog::SnapshotStable(Index index) {
-  if (!snapshot_.has_value() || snapshot_->meta.index != index) return;
+  if (snapshot_ == nullptr || snapshot_->meta.index != index) return;
   snapshot_.reset();
   snapshot_in_progress_ = false;
 }

@@ -1,11 +1,16 @@
 #include "common/raftlog/entry_cache.h"
 
 #include <algorithm>
-
-#include "common/base/check.h"
+#include <functional>
+#include <queue>
+#include <utility>
 
 namespace flotilla::raftlog {
+
 namespace {
+
+// A full cache frees one part in this many at once, because that takes a pass over all groups.
+constexpr uint64_t kEvictedShare = 16;
 
 // Returns the approximate memory that an entry takes.
 uint64_t CostOf(const raft::Entry& entry) {
@@ -14,58 +19,55 @@ uint64_t CostOf(const raft::Entry& entry) {
 
 }  // namespace
 
-void EntryCache::Append(RegionId region_id, const raft::EntryList& entries) {
+EntryCache::Group::Group(EntryCache* cache) : cache_(cache), place_(cache->groups_.size()) {
+  cache_->groups_.push_back(this);
+}
+
+EntryCache::Group::~Group() {
+  Drop();
+  cache_->groups_.back()->place_ = place_;
+  cache_->groups_[place_] = cache_->groups_.back();
+  cache_->groups_.pop_back();
+}
+
+void EntryCache::Group::Append(const raft::EntryList& entries) {
   if (entries.empty()) return;
-  Group& group = groups_[region_id];
-  std::optional<uint64_t> old_age;
-  if (!group.empty()) old_age = group.front().age;
-
   const Index first = entries.front().index;
-  while (!group.empty() && group.back().entry.index >= first) PopBack(group);
-  if (!group.empty() && group.back().entry.index + 1 != first) {
-    while (!group.empty()) PopBack(group);
-  }
-  const uint64_t age = next_age_++;
+  if (!entries_.empty() && entries_.back().entry.index + 1 != first)
+    KeepFirst(Has(first) ? first - entries_.front().entry.index : 0);
+  const uint64_t age = ++cache_->appends_;
   for (const raft::Entry& entry : entries) {
-    group.push_back({entry, age});
-    bytes_ += CostOf(entry);
+    entries_.push_back({entry, age});
+    cache_->bytes_ += CostOf(entry);
   }
-  if (old_age != group.front().age) Reorder(region_id, old_age);
-  while (bytes_ > capacity_bytes_) EvictOldest();
+  if (cache_->bytes_ > cache_->capacity_bytes_) cache_->EvictOldest();
 }
 
-void EntryCache::TruncateTo(RegionId region_id, Index index) {
-  const auto it = groups_.find(region_id);
-  if (it == groups_.end()) return;
-  Group& group = it->second;
-  const uint64_t old_age = group.front().age;
-  while (!group.empty() && group.front().entry.index <= index) PopFront(group);
-  Reorder(region_id, old_age);
+void EntryCache::Group::TruncateTo(Index index) {
+  size_t count = 0;
+  for (; count < entries_.size() && entries_[count].entry.index <= index; ++count)
+    cache_->bytes_ -= CostOf(entries_[count].entry);
+  if (count > 0) entries_.pop_front(count);
 }
 
-void EntryCache::Drop(RegionId region_id) {
-  const auto it = groups_.find(region_id);
-  if (it == groups_.end()) return;
-  Group& group = it->second;
-  const uint64_t old_age = group.front().age;
-  while (!group.empty()) PopBack(group);
-  Reorder(region_id, old_age);
+void EntryCache::Group::KeepFirst(size_t count) {
+  for (size_t i = count; i < entries_.size(); ++i) cache_->bytes_ -= CostOf(entries_[i].entry);
+  entries_.Truncate(count);
 }
 
-raft::EntryList EntryCache::Entries(RegionId region_id, Index low, Index high,
-                                    uint64_t max_bytes) const {
+bool EntryCache::Group::Has(Index index) const {
+  return !entries_.empty() && entries_.front().entry.index <= index &&
+         index <= entries_.back().entry.index;
+}
+
+raft::EntryList EntryCache::Group::Entries(Index low, Index high, uint64_t max_bytes) const {
   raft::EntryList found;
-  const auto it = groups_.find(region_id);
-  if (it == groups_.end()) return found;
-  const Group& group = it->second;
-  if (low < group.front().entry.index || low > group.back().entry.index) return found;
-
+  if (!Has(low)) return found;
   uint64_t bytes = 0;
-  const Index end = std::min(high, group.back().entry.index + 1);
+  const Index end = std::min(high, entries_.back().entry.index + 1);
   found.reserve(std::min<uint64_t>(end - low, 1024));
-  for (size_t i = low - group.front().entry.index; i < group.size(); ++i) {
-    const raft::Entry& entry = group[i].entry;
-    if (entry.index >= end) break;
+  for (Index index = low; index < end; ++index) {
+    const raft::Entry& entry = entries_[index - entries_.front().entry.index].entry;
     bytes += entry.data.size();
     if (!found.empty() && bytes > max_bytes) break;
     found.push_back(entry);
@@ -73,57 +75,24 @@ raft::EntryList EntryCache::Entries(RegionId region_id, Index low, Index high,
   return found;
 }
 
-std::optional<Term> EntryCache::TermAt(RegionId region_id, Index index) const {
-  const raft::Entry* entry = Find(region_id, index);
-  if (entry == nullptr) return std::nullopt;
-  return entry->term;
-}
-
-std::optional<Index> EntryCache::FirstIndex(RegionId region_id) const {
-  const auto it = groups_.find(region_id);
-  if (it == groups_.end()) return std::nullopt;
-  return it->second.front().entry.index;
-}
-
-const raft::Entry* EntryCache::Find(RegionId region_id, Index index) const {
-  const auto it = groups_.find(region_id);
-  if (it == groups_.end()) return nullptr;
-  const Group& group = it->second;
-  if (index < group.front().entry.index || index > group.back().entry.index) return nullptr;
-  return &group[index - group.front().entry.index].entry;
-}
-
-void EntryCache::PopFront(Group& group) {
-  bytes_ -= CostOf(group.front().entry);
-  group.pop_front();
-}
-
-void EntryCache::PopBack(Group& group) {
-  bytes_ -= CostOf(group.back().entry);
-  group.Truncate(group.size() - 1);
-}
-
-void EntryCache::Reorder(RegionId region_id, std::optional<uint64_t> old_age) {
-  const auto it = groups_.find(region_id);
-  CHECK(it != groups_.end()) << "region " << region_id;
-  const bool is_empty = it->second.empty();
-  if (!is_empty && old_age == it->second.front().age) return;
-  if (old_age) by_age_.erase(*old_age);
-  if (is_empty) {
-    groups_.erase(it);
-  } else {
-    by_age_.emplace(it->second.front().age, region_id);
-  }
+std::optional<Term> EntryCache::Group::TermAt(Index index) const {
+  if (!Has(index)) return std::nullopt;
+  return entries_[index - entries_.front().entry.index].entry.term;
 }
 
 void EntryCache::EvictOldest() {
-  CHECK(!by_age_.empty()) << bytes_ << " bytes without an entry";
-  const auto [age, region_id] = *by_age_.begin();
-  Group& group = groups_.at(region_id);
-  while (!group.empty() && group.front().age == age && bytes_ > capacity_bytes_) {
-    PopFront(group);
+  // No two groups have entries of the same age.
+  using Aged = std::pair<uint64_t, Group*>;
+  std::priority_queue<Aged, std::vector<Aged>, std::greater<>> oldest;
+  for (Group* group : groups_) {
+    if (group->FirstIndex().has_value()) oldest.emplace(group->age(), group);
   }
-  Reorder(region_id, age);
+  while (bytes_ > capacity_bytes_ - capacity_bytes_ / kEvictedShare) {
+    Group* const group = oldest.top().second;
+    oldest.pop();
+    group->TruncateTo(group->FirstIndex().value_or(Index()));
+    if (group->FirstIndex().has_value()) oldest.emplace(group->age(), group);
+  }
 }
 
 }  // namespace flotilla::raftlog

@@ -18,14 +18,16 @@ constexpr uint64_t kMaxEntriesOfRead = 4096;
 
 }  // namespace
 
-GroupLog::GroupLog(RegionId region_id, const GroupState& state, const SharedLogParts& shared,
+GroupLog::GroupLog(RegionId region_id, const GroupState& state, const SharedLogParts* shared,
                    SnapshotSource snapshots)
     : region_id_(region_id),
-      shared_(shared),
-      snapshots_(std::move(snapshots)),
+      shared_(*shared),
       truncated_(state.truncated),
       last_(state.last),
-      bytes_(state.bytes) {
+      last_term_from_(state.last.index),
+      bytes_(state.bytes),
+      cached_(shared->cache),
+      snapshots_(std::move(snapshots)) {
   CHECK_GE(last_.index, truncated_.index) << "region " << region_id_;
   shared_.usage->AddGroup();
   Account();
@@ -34,7 +36,6 @@ GroupLog::GroupLog(RegionId region_id, const GroupState& state, const SharedLogP
 GroupLog::~GroupLog() {
   ForgetReads();
   if (catch_up_ != CatchUp::kNone) shared_.usage->EndCatchUp();
-  shared_.cache->Drop(region_id_);
   shared_.usage->RemoveGroup(accounted_);
   shared_.usage->MoveEntries(accounted_entries_, 0);
 }
@@ -54,15 +55,15 @@ LogChange GroupLog::Submit(raft::LogAppend& append) {
     pending.reset_to = raft::EntryId{append.snapshot->meta.term, append.snapshot->meta.index};
     change.reset_to = pending.reset_to;
     append.snapshot.reset();
-    shared_.cache->Drop(region_id_);
+    cached_.Drop();
   }
   if (!append.entries.empty()) {
-    pending.first = append.entries.front().index;
+    pending.first = {append.entries.front().term, append.entries.front().index};
     pending.last = {append.entries.back().term, append.entries.back().index};
-    CHECK_EQ(pending.last.index - pending.first + 1, append.entries.size())
+    CHECK_EQ(pending.last.index - pending.first.index + 1, append.entries.size())
         << "region " << region_id_ << ": an append with a gap";
     for (const raft::Entry& entry : append.entries) pending.bytes += entry.data.size();
-    shared_.cache->Append(region_id_, append.entries);
+    cached_.Append(append.entries);
     change.entries = std::move(append.entries);
     append.entries.clear();
   }
@@ -79,19 +80,22 @@ void GroupLog::OnPersisted(const raft::PersistToken& token) {
         done.token.snapshot == token.snapshot)
       << "region " << region_id_ << ": appends become durable in the order of their submission";
 
-  const bool overwrites = done.first != Index(0) && done.first <= last_.index;
+  const bool overwrites = done.first.index != Index(0) && done.first.index <= last_.index;
   if (done.reset_to || overwrites) ForgetReads();
   if (done.reset_to) {
     truncated_ = *done.reset_to;
     last_ = *done.reset_to;
+    last_term_from_ = last_.index;
     bytes_ = 0;
   }
-  if (done.first != Index(0)) {
-    CHECK(done.first > truncated_.index && done.first <= last_.index + 1)
-        << "region " << region_id_ << ": entries from " << done.first << " do not follow ("
+  if (done.first.index != Index(0)) {
+    CHECK(done.first.index > truncated_.index && done.first.index <= last_.index + 1)
+        << "region " << region_id_ << ": entries from " << done.first.index << " do not follow ("
         << truncated_.index << ", " << last_.index << "]";
-    if (done.first <= last_.index) bytes_ -= BytesOf(last_.index - done.first + 1);
+    if (done.first.index <= last_.index) bytes_ -= BytesOf(last_.index - done.first.index + 1);
     bytes_ += done.bytes;
+    if (overwrites || done.last.term != last_.term)
+      last_term_from_ = done.first.term == done.last.term ? done.first.index : done.last.index;
     last_ = done.last;
   }
   Account();
@@ -106,7 +110,7 @@ absl::StatusOr<LogChange> GroupLog::Truncate(Index index) {
   bytes_ -= BytesOf(index - truncated_.index);
   truncated_ = {*term, index};
   Account();
-  shared_.cache->TruncateTo(region_id_, index);
+  cached_.TruncateTo(index);
 
   LogChange change;
   change.region_id = region_id_;
@@ -116,13 +120,13 @@ absl::StatusOr<LogChange> GroupLog::Truncate(Index index) {
 
 absl::StatusOr<Term> GroupLog::TermAt(Index index) const {
   if (index == truncated_.index) return truncated_.term;
-  if (index == last_.index) return last_.term;
   if (index < truncated_.index || index > last_.index) {
     return absl::OutOfRangeError(absl::StrFormat(
         "region %d: no term of index %d: the log holds (%d, %d]", region_id_.value(), index.value(),
         truncated_.index.value(), last_.index.value()));
   }
-  if (const std::optional<Term> term = shared_.cache->TermAt(region_id_, index)) return *term;
+  if (index >= last_term_from_) return last_.term;
+  if (const std::optional<Term> term = cached_.TermAt(index)) return *term;
   return shared_.engine->TermAt(region_id_, index);
 }
 
@@ -130,7 +134,7 @@ absl::StatusOr<raft::EntryList> GroupLog::Entries(Index low, Index high, uint64_
   CHECK(truncated_.index < low && low < high && high <= last_.index + 1)
       << "region " << region_id_ << ": entries [" << low << ", " << high << ") of ("
       << truncated_.index << ", " << last_.index << "]";
-  raft::EntryList entries = shared_.cache->Entries(region_id_, low, high, max_bytes);
+  raft::EntryList entries = cached_.Entries(low, high, max_bytes);
   if (!entries.empty()) return entries;
 
   uint64_t bytes = 0;
@@ -157,7 +161,7 @@ void GroupLog::MaybeEndCatchUp() {
 }
 
 bool GroupLog::HasOrFetches(Index low, uint64_t max_bytes) {
-  const Index cached = shared_.cache->FirstIndex(region_id_).value_or(last_.index + 1);
+  const Index cached = cached_.FirstIndex().value_or(last_.index + 1);
   if (cached <= low || !FetchedFrom(low).empty()) return true;
   const auto is_same = [low](const Read& read) { return read.low == low; };
   if (reads_.size() < kMaxReads && std::none_of(reads_.begin(), reads_.end(), is_same)) {

@@ -52,7 +52,8 @@ class GroupLog final : public raft::LogReader {
       absl::AnyInvocable<absl::StatusOr<raft::Snapshot>(PeerId to, Index min_index)>;
 
   // `state` is what the engine holds of the group (GroupState{} of a group that it does not know).
-  GroupLog(RegionId region_id, const GroupState& state, const SharedLogParts& shared,
+  // `shared` must outlive the log.
+  GroupLog(RegionId region_id, const GroupState& state, const SharedLogParts* shared,
            SnapshotSource snapshots);
   // Takes the group's entries out of the cache, and the group out of the usage.
   ~GroupLog() override;
@@ -75,6 +76,8 @@ class GroupLog final : public raft::LogReader {
   // since it was submitted. Returns the error of a disk.
   absl::Status OnFetched(FetchedEntries fetched);
   void DropFetched() { fetched_.clear(); }
+  // The entries up to and including `index` need not stay in memory.
+  void Uncache(Index index) { cached_.TruncateTo(index); }
   // Call every few seconds. A group that sent no stored entries since the last call leaves its
   // share of catch_up_bytes to the others.
   void MaybeEndCatchUp();
@@ -104,7 +107,7 @@ class GroupLog final : public raft::LogReader {
   struct Pending {
     raft::PersistToken token;
     std::optional<raft::EntryId> reset_to;
-    Index first;  // The index of the append's first entry; 0: it has none.
+    raft::EntryId first;  // Its index is 0 if the append has no entries.
     raft::EntryId last;
     uint64_t bytes = 0;
   };
@@ -125,18 +128,20 @@ class GroupLog final : public raft::LogReader {
   void Account();
 
   const RegionId region_id_;
-  const SharedLogParts shared_;
-  SnapshotSource snapshots_;
+  const SharedLogParts& shared_;
 
   raft::EntryId truncated_;
   raft::EntryId last_;
+  Index last_term_from_;  // All entries from this one on are known to have the last one's term.
   uint64_t bytes_ = 0;
   uint64_t accounted_ = 0;  // The footprint that the usage knows.
   uint64_t accounted_entries_ = 0;
-  Fifo<Pending> pending_;    // In the order of submission.
-  std::vector<Read> reads_;  // Submitted, and still valid.
+  EntryCache::Group cached_;
+  Fifo<Pending> pending_;  // In the order of submission.
   std::vector<raft::EntryList> fetched_;
   CatchUp catch_up_ = CatchUp::kNone;
+  std::vector<Read> reads_;  // Submitted, and still valid.
+  SnapshotSource snapshots_;
 };
 
 }  // namespace flotilla::raftlog

@@ -33,7 +33,8 @@ class PayloadWriter {
   }
 
   void Append(std::string& out, std::string_view plain) {
-    out.append(counter_).append(plain);
+    if (stream_.has_value()) out.append(counter_);
+    out.append(plain);
     if (!stream_.has_value()) return;
     stream_->Apply(plain, out.data() + out.size() - plain.size());
     const size_t blocks = (plain.size() + crypt::kAesBlockBytes - 1) / crypt::kAesBlockBytes;
@@ -47,8 +48,7 @@ class PayloadWriter {
 };
 
 void PutEntryId(std::string& out, const raft::EntryId& id) {
-  PutVarint64(out, id.term.value());
-  PutVarint64(out, id.index.value());
+  PutVarints(out, id.term.value(), id.index.value());
 }
 
 bool GetEntryId(std::string_view& in, raft::EntryId& id) {
@@ -67,22 +67,16 @@ uint8_t PartsOf(const LogChange& change) {
 }
 
 void PutChange(std::string& out, const LogChange& change, PayloadWriter& payloads) {
-  PutVarint64(out, change.region_id.value());
-  out.push_back(static_cast<char>(PartsOf(change)));
+  PutVarints(out, change.region_id.value(), uint64_t{PartsOf(change)});
   if (change.reset_to) PutEntryId(out, *change.reset_to);
   if (!change.entries.empty()) {
-    PutVarint64(out, change.entries.front().index.value());
-    PutVarint64(out, change.entries.size());
-    for (const raft::Entry& entry : change.entries) {
-      PutVarint64(out, entry.term.value());
-      PutVarint64(out, entry.data.size() << 1 | static_cast<uint64_t>(entry.type));
-    }
+    PutVarints(out, change.entries.front().index.value(), uint64_t{change.entries.size()});
+    for (const raft::Entry& entry : change.entries)
+      PutVarints(out, entry.term.value(),
+                 entry.data.size() << 1 | static_cast<uint64_t>(entry.type));
   }
-  if (change.hard_state) {
-    PutVarint64(out, change.hard_state->term.value());
-    PutVarint64(out, change.hard_state->vote.value());
-    PutVarint64(out, change.hard_state->commit.value());
-  }
+  if (const auto& state = change.hard_state)
+    PutVarints(out, state->term.value(), state->vote.value(), state->commit.value());
   if (change.truncate_to) PutEntryId(out, *change.truncate_to);
   if (change.records.empty()) return;
   PutVarint64(out, change.records.size());
@@ -162,9 +156,8 @@ bool GetChange(std::string_view& in, bool is_encrypted, uint32_t& offset, Stored
 
 // Overwrites the bytes at `offset`.
 void PutAt(std::string& out, size_t offset, uint64_t value) {
-  std::string bytes;  // Short enough to take no memory of its own.
-  PutBigEndian64(bytes, value);
-  out.replace(offset, bytes.size(), bytes);
+  char* const bytes = &out[offset];
+  for (size_t i = 0; i < sizeof(value); ++i) bytes[i] = static_cast<char>(value >> (56 - 8 * i));
 }
 
 }  // namespace

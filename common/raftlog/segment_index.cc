@@ -89,7 +89,8 @@ void SegmentIndex::CheckAppends(const LogBatch& batch) const {
     Index last;
   };
   // Track each log through the batch, which may have several changes for one group.
-  absl::flat_hash_map<RegionId, Log> logs;
+  absl::flat_hash_map<RegionId, Log> logs(batch.changes.size());
+  for (const LogChange& change : batch.changes) groups_.prefetch(change.region_id);
   for (const LogChange& change : batch.changes) {
     const auto [it, added] = logs.try_emplace(change.region_id);
     Log& log = it->second;
@@ -120,7 +121,7 @@ void SegmentIndex::Append(const StoredChange& change, Group& group) {
   if (kept < group.places.size()) Forget(std::span(group.places).subspan(kept));
   group.places.resize(kept);
   Count(change.entries);
-  group.places.insert(group.places.end(), change.entries.begin(), change.entries.end());
+  for (const EntryPlace& place : change.entries) group.places.push_back(place);
 }
 
 void SegmentIndex::Place(const StoredChange& change, Group& group) {
@@ -156,7 +157,7 @@ absl::StatusOr<GroupState> SegmentIndex::StateOf(RegionId region_id, const Group
   state.hard_state = group.hard_state.value_or(raft::HardState{});
   state.truncated = group.start();
   state.last = group.last();
-  state.records = group.records;
+  state.records = {group.records.begin(), group.records.end()};
   if (!group.places.empty() && group.first != state.truncated.index + 1) {
     return CheckPlace(region_id, state.truncated.index + 1, EntryPlace());
   }

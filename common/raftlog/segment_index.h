@@ -15,6 +15,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/container/btree_map.h"
 #include "absl/container/flat_hash_map.h"
 #include "absl/status/statusor.h"
 #include "common/raftlog/log_engine.h"
@@ -58,16 +59,16 @@ class SegmentIndex {
 
  private:
   struct Group {
-    std::optional<raft::HardState> hard_state;
-    std::optional<raft::EntryId> truncated;
-    std::map<std::string, std::string> records;
     Index first;  // The index of the entry at places[0].
     std::vector<EntryPlace> places;
     uint32_t oldest_segment = UINT32_MAX;  // Earlier segments hold nothing of the group.
+    std::optional<raft::EntryId> truncated;
+    std::optional<raft::HardState> hard_state;
+    absl::btree_map<std::string, std::string> records;
 
     raft::EntryId start() const { return truncated.value_or(raft::EntryId{}); }
     raft::EntryId last() const;
-    bool empty() const { return !hard_state && !truncated && records.empty() && places.empty(); }
+    bool empty() const { return places.empty() && !hard_state && !truncated && records.empty(); }
   };
 
   void Append(const StoredChange& change, Group& group);

@@ -112,7 +112,9 @@ class GrpcTransport::Link final : public StreamDelegate, public std::enable_shar
       ReserveForPacking(std::min(queued, options.max_batch_messages),
                         std::min(queue_.bytes(), options.max_batch_bytes), batch.mutable_packed());
     }
-    const auto add = [&batch](const net::Envelope& envelope) {
+    uint64_t messages = 0;
+    const auto add = [&batch, &messages](const net::Envelope& envelope) {
+      messages += std::max(1u, envelope.framed_messages);
       // The receiver takes the packed ones first, so none may follow one that is not.
       if (batch.envelopes().empty() && TryPack(envelope, batch.mutable_packed())) return;
       AddToBatch(envelope, &batch);
@@ -129,7 +131,7 @@ class GrpcTransport::Link final : public StreamDelegate, public std::enable_shar
     if (crosses_zones_) MaybeCompress(*sealed);
     sealed->set_acknowledge(watch_.OnSend(now));
     KeepLooking();
-    shared_->sent.Increment(static_cast<double>(taken));
+    shared_->sent.Increment(static_cast<double>(messages));
     shared_->batches.Increment();
     return true;
   }

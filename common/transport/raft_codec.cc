@@ -264,11 +264,11 @@ absl::Status CheckMessage(const raft::Message& message) {
   if (message.from == message.to) {
     return absl::InvalidArgumentError(fmt::format("message from peer {} to itself", message.from));
   }
-  if (std::max(message.term.value(), LargestNumber(message.body)) > kMaxRaftNumber) {
+  if (std::max(message.term.value(), LargestNumber(message.body)) > net::kMaxRaftNumber) {
     return absl::InvalidArgumentError(fmt::format(
         "message from peer {} of term {}: a term, index or round is more than {}, which no group "
         "reaches",
-        message.from, message.term, kMaxRaftNumber));
+        message.from, message.term, net::kMaxRaftNumber));
   }
   Term newest;
   if (const auto* append = std::get_if<raft::AppendRequest>(&message.body)) {
@@ -311,6 +311,7 @@ void EncodeEnvelope(const net::Envelope& envelope, raft::v1::Envelope* out) {
   out->set_lease_ms(envelope.lease_ms);
   out->set_log_needed_from(envelope.log_needed_from.value());
   out->set_session_epoch(envelope.session_epoch);
+  out->set_framed_messages(envelope.framed_messages);
   wire::Message* message = out->mutable_message();
   message->set_from(envelope.message.from.value());
   message->set_to(envelope.message.to.value());
@@ -327,6 +328,8 @@ void AddToBatch(const net::Envelope& envelope, raft::v1::EnvelopeBatch* out) {
 }
 
 absl::Status CheckEnvelope(const net::Envelope& envelope) {
+  // Its reader checks its rows.
+  if (net::IsFrame(envelope) && !net::IsProbe(envelope)) return absl::OkStatus();
   const raft::Message& message = envelope.message;
   if (envelope.region_id == RegionId() || message.from == PeerId() || message.to == PeerId()) {
     return absl::InvalidArgumentError(
@@ -348,6 +351,7 @@ absl::StatusOr<net::Envelope> DecodeEnvelope(raft::v1::Envelope* in, StoreId fro
   envelope.lease_ms = in->lease_ms();
   envelope.log_needed_from = Index(in->log_needed_from());
   envelope.session_epoch = in->session_epoch();
+  envelope.framed_messages = in->framed_messages();
   envelope.message.from = PeerId(message->from());
   envelope.message.to = PeerId(message->to());
   envelope.message.term = Term(message->term());

@@ -21,11 +21,6 @@ class EnvelopeBatch;
 
 namespace flotilla::rpc {
 
-// The largest term, index or heartbeat round that is taken from the network. At a million a second
-// a group reaches it in 146,000 years; a forged one would else bring the last of 64 bits, after
-// which no election is possible.
-inline constexpr uint64_t kMaxRaftNumber = uint64_t{1} << 62;
-
 // The stores are not part of an envelope on the wire: its batch names them once.
 void EncodeEnvelope(const net::Envelope& envelope, raft::v1::Envelope* out);
 // A probe or any other envelope, as a part of `out`.

@@ -95,6 +95,11 @@ absl::Status UnpackOne(PackedReader& in, net::Envelope& envelope) {
     case Packed::HEARTBEAT_RESPONSE:
       message.body = raft::HeartbeatResponse{in.Number()};
       break;
+    case Packed::FRAME:
+      envelope.framed_messages = std::max(1u, static_cast<uint32_t>(in.Number()));
+      envelope.context = in.Data(in.Number());
+      message.body = raft::AppendResponse{};
+      break;
     default:
       return absl::InvalidArgumentError(fmt::format("packed message of the unknown kind {}", kind));
   }
@@ -111,6 +116,12 @@ void ReserveForPacking(size_t messages, size_t bytes, Packed* out) {
 }
 
 bool TryPack(const net::Envelope& envelope, Packed* out) {
+  if (net::IsFrame(envelope)) {
+    AddHead(Packed::FRAME, envelope, out);
+    AddNumbers({envelope.framed_messages, envelope.context.size()}, out);
+    out->mutable_data()->append(envelope.context.view());
+    return true;
+  }
   if (!envelope.context.empty() || envelope.disk_full || envelope.log_needed_from != Index() ||
       envelope.session_epoch != 0) {
     return false;

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "common/base/bytes.h"
@@ -99,19 +100,19 @@ void RaftReceiver::DeliverMessages(raft::v1::EnvelopeBatch& batch) const {
     malformed_.Increment();
     LOG_WARN("raft message from store {} is dropped: {}", from, malformed.ToString());
   };
-  int count = batch.envelopes_size() + batch.probes_size();
+  double count = batch.probes_size();
   const env::WakeGate::Hold hold(gate_);
   for (std::string& probe : *batch.mutable_probes())
     handler_(net::MakeProbe(from, store_id_, Bytes(probe)));
-  const absl::Status unpacked =
-      Unpack(batch.packed(), from, store_id_, [&](net::Envelope&& envelope) {
-        ++count;
-        handler_(std::move(envelope));
-      });
-  if (!unpacked.ok()) drop(unpacked);
+  const auto deliver = [&](net::Envelope&& envelope) {
+    count += std::max(1u, envelope.framed_messages);
+    handler_(std::move(envelope));
+  };
+  if (const absl::Status status = Unpack(batch.packed(), from, store_id_, deliver); !status.ok())
+    drop(status);
   for (raft::v1::Envelope& wire : *batch.mutable_envelopes()) {
     absl::StatusOr<net::Envelope> envelope = DecodeEnvelope(&wire, from, store_id_);
-    envelope.ok() ? handler_(*std::move(envelope)) : drop(envelope.status());
+    envelope.ok() ? deliver(*std::move(envelope)) : drop(envelope.status());
   }
   received_.Increment(count);
 }

@@ -31,6 +31,7 @@ multiraft::CommandResult ApplyWrite(multiraft::ApplyContext& context, std::strin
   engine::WriteBatch& batch = context.batch();
   uint64_t keys = 0;
   uint64_t bytes = 0;
+  bool is_raw = true;
   while (!body.empty()) {
     const auto operation = TakeWriteOperation(body);
     // The log's checksum held, so the command was malformed when it was proposed.
@@ -63,9 +64,12 @@ multiraft::CommandResult ApplyWrite(multiraft::ApplyContext& context, std::strin
       }
     }
     ++keys;
+    is_raw &= operation->cf == engine::ColumnFamily::kDefault &&
+              operation->kind != WriteKind::kDeleteRange;
   }
   peer.traffic.CountWritten(keys, bytes);
-  return {};
+  // Feeds and gaps read the position together with transactional records, so those need it exact.
+  return {.status = {}, .payload = {}, .effect = nullptr, .is_idempotent = is_raw};
 }
 
 absl::StatusOr<CompareAndSwapOutcome> Compare(const engine::KvEngine& engine,
@@ -105,6 +109,7 @@ multiraft::CommandResult ApplyCompareAndSwap(multiraft::ApplyContext& context,
     peer.traffic.CountWritten(1, command->key.size() + command->replacement.size());
   } else {
     peer.traffic.keys_read.fetch_add(1, std::memory_order_relaxed);
+    peer.traffic.mark.SetTraffic();
   }
   multiraft::CommandResult result;
   result.payload = EncodeOutcome(outcome);

@@ -38,6 +38,14 @@ bool FollowerWatch::Update(const raft::NodeStatus& status, env::Instant now) {
   return changed;
 }
 
+bool FollowerWatch::IsSettled(const multiraft::PeerHandle& handle) const {
+  return std::ranges::all_of(heard_, [&](const auto& follower) {
+    const PeerId peer = follower.first;
+    return handle.IsAbsent(peer) ? down_.contains(peer)
+                                 : !down_.contains(peer) && !pending_.contains(peer);
+  });
+}
+
 void FollowerWatch::Clear() { *this = FollowerWatch(); }
 
 bool FollowerWatch::IsDown(PeerId peer, env::Instant now) const {

@@ -6,6 +6,7 @@
 
 #include "absl/container/btree_map.h"
 #include "common/env/clock.h"
+#include "common/multiraft/peer_delegate.h"
 #include "common/raft/raw_node.h"
 #include "store/region/region_index.h"
 #include "tikv/pdpb.pb.h"
@@ -28,10 +29,16 @@ class FollowerWatch {
 
   // A message came from the peer.
   void Heard(PeerId peer, env::Instant now) { heard_.insert_or_assign(peer, now); }
-  // The group hibernates: followers that responded before count as responsive.
-  void AllHeard(env::Instant now) {
-    for (auto& [peer, at] : heard_) at = now;
+  // The group hibernates: followers that responded before count as responsive, unless they are
+  // absent.
+  void AllHeard(env::Instant now, const multiraft::PeerHandle& handle) {
+    for (auto& [peer, at] : heard_) {
+      if (!handle.IsAbsent(peer)) at = now;
+    }
   }
+  // True if time alone will not change the last Update: the followers are well, or absent and known
+  // to be down.
+  bool IsSettled(const multiraft::PeerHandle& handle) const;
   // True if no follower was pending or down at the last Update.
   bool AllWell() const { return pending_.empty() && down_.empty(); }
   // Looks at the followers. True when the set of down or of pending ones changed.

@@ -116,7 +116,7 @@ void RegionManager::AddUninitialized(RegionId region_id, PeerId peer) {
 // --- Messages -----------------------------------------------------------------------------------
 
 void RegionManager::OnEnvelope(net::Envelope envelope) {
-  if (envelope.context.empty() || net::IsProbe(envelope)) [[likely]]
+  if (envelope.context.empty() || net::IsFrame(envelope) || net::IsProbe(envelope)) [[likely]]
     return host_->Step(std::move(envelope));
   auto context = DecodeContext(envelope.context.view());
   if (!context.ok()) return;

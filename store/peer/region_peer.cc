@@ -54,6 +54,7 @@ RegionPeer::RegionPeer(PeerIdentity self, RegionViewPtr view,
 void RegionPeer::Publish(Region region) {
   const metapb::Peer* self = region.FindPeer(self_.peer_id);
   CHECK(self != nullptr) << "region " << self_.region_id << " without peer " << self_.peer_id;
+  addresses_ = region.addresses();
   range_hint_ = EncodeContext(RangeHint{region.range()});
   metapb::Peer copy = *self;
   view_ = std::make_shared<const RegionView>(
@@ -91,7 +92,7 @@ absl::Status RegionPeer::CheckProposal(const multiraft::Proposal& proposal) {
     if (handle_->hibernated()) HearMembers();
     return merge_.CheckProposal(region, header->version, command, followers_, *handle_);
   }
-  if (region.merge().IsSource()) return region.CheckNotMerging();
+  if (region.is_merge_source()) return region.CheckNotMerging();
   // The disk may have filled up since the write was accepted.
   if (proposal.adds_data) return env_.room->CheckGrowth(region);
   if (proposal.uses_reserve) return env_.room->TakeReserve(command.size());
@@ -130,7 +131,7 @@ bool RegionPeer::AcceptMessage(const net::Envelope& envelope) {
     }
     return false;
   }
-  if (view_ != nullptr && view_->region.StoreOf(message.from) == StoreId()) {
+  if (view_ != nullptr && addresses_.StoreOf(message.from) == StoreId()) {
     if (envelope.epoch.conf_ver < conf_ver()) {
       // A peer that was removed without notice.
       TellRemoved(envelope.from_store, message.from);
@@ -139,29 +140,29 @@ bool RegionPeer::AcceptMessage(const net::Envelope& envelope) {
     learnt_stores_[message.from] = envelope.from_store;
   } else if (view_ == nullptr) {
     learnt_stores_[message.from] = envelope.from_store;
-    told_conf_ver_ = std::max(told_conf_ver_, envelope.epoch.conf_ver);
+    addresses_.epoch.conf_ver = std::max(conf_ver(), envelope.epoch.conf_ver);
   }
-  if (leads()) followers_.Heard(message.from, now_);
-  // A learner's Raft node never clears its leader, because it never campaigns.
-  if (multiraft::IsFromLeader(message.body)) SawLeader(now_);
+  // During hibernation, HearMembers does both.
+  if (!handle_->hibernated()) {
+    if (leads()) followers_.Heard(message.from, now_);
+    // A learner's Raft node never clears its leader, because it never campaigns.
+    if (multiraft::IsFromLeader(message.body)) SawLeader(now_);
+  }
   env_.room->Heard(envelope.from_store, envelope.disk_full);
   return !env_.room->Drops(message.body, view_ == nullptr ? nullptr : &view_->region);
 }
 
 bool RegionPeer::AddressMessage(net::Envelope& envelope) {
   const PeerId to = envelope.message.to;
-  envelope.to_store = view_ == nullptr ? StoreId() : view_->region.StoreOf(to);
+  envelope.to_store = addresses_.StoreOf(to);
   if (envelope.to_store == StoreId()) {
     const auto learnt = learnt_stores_.find(to);
     if (learnt == learnt_stores_.end()) return false;
     envelope.to_store = learnt->second;
   }
   envelope.disk_full = env_.room->IsFull();
-  envelope.epoch.conf_ver = told_conf_ver_;
-  if (view_ != nullptr) {
-    envelope.epoch = view_->region.epoch();
-    if (MayReachNobody(envelope.message.body)) envelope.context = range_hint_;
-  }
+  envelope.epoch = addresses_.epoch;
+  if (MayReachNobody(envelope.message.body)) envelope.context = range_hint_;
   return true;
 }
 

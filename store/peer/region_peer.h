@@ -89,6 +89,7 @@ class RegionPeer final : public multiraft::PeerDelegate {
   void OnRoleChange(const raft::SoftState& state, Term term) override;
   void OnLeaderReady(Term term) override;
   void OnApplied(std::unique_ptr<multiraft::AppliedEffect> effect) override;
+  void OnProgress(Index commit, Index applied) override { published_->ShowLog(commit, applied); }
   void OnConfChanged(const raft::ConfState& conf_state) override;
   bool MayHibernate() const override;
   void OnWake() override { HearMembers(); }
@@ -113,9 +114,7 @@ class RegionPeer final : public multiraft::PeerDelegate {
   void TransferAway(size_t attempt);
 
  private:
-  uint64_t conf_ver() const {
-    return view_ == nullptr ? told_conf_ver_ : view_->region.epoch().conf_ver;
-  }
+  uint64_t conf_ver() const { return addresses_.epoch.conf_ver; }
   bool leads() const { return role_ == raft::Role::kLeader; }
   // A split that the log has yet to replay may have made a child before the crash, which has voted
   // and acknowledged entries. Only the replay restores its state, so this peer must stay till then.
@@ -138,7 +137,7 @@ class RegionPeer final : public multiraft::PeerDelegate {
   void InspectFollowers(env::Instant now);
   void Inspect(env::Instant now);
   void Measure();
-  // During hibernation, the sessions between the stores show that all members are alive.
+  // During hibernation, the sessions between the stores show which members are alive.
   void HearMembers();
   void AskForMembership(env::Instant now);
   void SawLeader(env::Instant now);
@@ -148,33 +147,35 @@ class RegionPeer final : public multiraft::PeerDelegate {
   const std::shared_ptr<PublishedPeer> published_;
 
   RegionViewPtr view_;
-  Bytes range_hint_;  // Encoded for messages to peers that may not exist yet.
   multiraft::PeerHandle* handle_ = nullptr;
   raft::Role role_ = raft::Role::kFollower;
-  Term term_;
-  // Stores of peers that are not yet, or not any more, in the region's metadata.
-  std::map<PeerId, StoreId> learnt_stores_;
-  Index replay_end_;
   bool destroying_ = false;
-  PeerSnapshots snapshots_;
-  // While the peer has no state: the region as described in its leader's messages.
-  uint64_t told_conf_ver_ = 0;
-  FollowerWatch followers_;
-  MergeDriver merge_;
-  GrowthWatch growth_;
-  LoadWatch load_;
-  env::Instant now_{};  // As of the last tick.
+  // A copy from the view. While the peer has no state, it only has the conf_ver of its leader's
+  // messages.
+  RegionAddresses addresses_;
+  struct {
+    env::Instant next{};
+    env::Duration interval{};
+    uint64_t requests = 0;  // As of the last one.
+    bool is_needed = true;  // Also without further requests.
+    env::Instant awaits_size_until{};
+  } inspection_;
   struct {
     env::Duration interval{};
     env::Instant next{};
     TrafficMark traffic;  // The traffic that has been reported so far.
   } report_;
-  struct {
-    env::Instant next{};
-    uint64_t requests = 0;  // As of the last one.
-    bool is_needed = true;  // Also without further requests.
-    env::Instant awaits_size_until{};
-  } inspection_;
+  Bytes range_hint_;  // Encoded for messages to peers that may not exist yet.
+  Term term_;
+  // Stores of peers that are not yet, or not any more, in the region's metadata.
+  std::map<PeerId, StoreId> learnt_stores_;
+  Index replay_end_;
+  PeerSnapshots snapshots_;
+  FollowerWatch followers_;
+  MergeDriver merge_;
+  GrowthWatch growth_;
+  LoadWatch load_;
+  env::Instant now_{};  // As of the last tick.
   struct {
     env::Instant since{};
     bool has_asked = false;  // The known members were asked meanwhile.

@@ -20,6 +20,10 @@ constexpr env::Duration kShortHeartbeatInterval = std::chrono::seconds(2);
 constexpr env::Duration kLongHeartbeatInterval = std::chrono::seconds(10);
 // How often a leader looks at its followers and its growth.
 constexpr env::Duration kInspectInterval = std::chrono::seconds(1);
+// A region with a steady trickle of requests is inspected less and less often, up to this interval.
+// Each inspection finds it out of the CPU's cache, and would cost as much as the requests.
+constexpr env::Duration kLongestInspectInterval = std::chrono::seconds(4);
+constexpr uint64_t kRequestsOfTrickle = 8;  // In each kInspectInterval.
 // The size of a region whose measurement takes longer goes with its next report.
 constexpr env::Duration kMeasurementTime = std::chrono::seconds(10);
 
@@ -57,14 +61,15 @@ env::Instant RegionPeer::NextTick() const {
   if (!leads()) return env::Instant::max();
   const PeerTraffic& traffic = published_->traffic;
   const bool needs_inspection = inspection_.is_needed || traffic.range_deleted.load() ||
-                                CountRequests(traffic) != inspection_.requests;
+                                CountRequests(traffic) != inspection_.requests ||
+                                !followers_.IsSettled(*handle_);
   return needs_inspection ? std::min(report_.next, inspection_.next) : report_.next;
 }
 
 void RegionPeer::HearMembers() {
   now_ = env_.clock->Now();
   SawLeader(now_);
-  followers_.AllHeard(now_);
+  followers_.AllHeard(now_, *handle_);
 }
 
 void RegionPeer::Inspect(env::Instant now) {
@@ -83,16 +88,22 @@ void RegionPeer::Inspect(env::Instant now) {
   // The inspection after the last request is needed too, because a region is measured when its
   // writes have stopped.
   const uint64_t requests = CountRequests(published_->traffic);
-  inspection_.is_needed = std::exchange(inspection_.requests, requests) != requests ||
-                          load_.is_watching() || !followers_.AllWell() ||
-                          now < inspection_.awaits_size_until;
+  const uint64_t recent = requests - std::exchange(inspection_.requests, requests);
+  const bool is_urgent = load_.is_watching() || !followers_.IsSettled(*handle_);
+  inspection_.is_needed = recent > 0 || is_urgent || now < inspection_.awaits_size_until;
+  const auto intervals = static_cast<uint64_t>(inspection_.interval / kInspectInterval);
+  const bool trickles =
+      recent > 0 && recent <= kRequestsOfTrickle * intervals && !is_urgent && handle_->hibernated();
+  inspection_.interval =
+      trickles ? std::min(2 * inspection_.interval, kLongestInspectInterval) : kInspectInterval;
+  inspection_.next = now + inspection_.interval;
   published_->traffic.is_watched = inspection_.is_needed;
 }
 
 void RegionPeer::InspectFollowers(env::Instant now) {
   if (view_->region.meta().peers_size() == 1) return;
   // A follower that lags wakes the group.
-  if (handle_->hibernated() && followers_.AllWell()) return;
+  if (handle_->hibernated() && followers_.AllWell() && followers_.IsSettled(*handle_)) return;
   if (followers_.Update(handle_->node().Status(), now)) Report();
 }
 

@@ -56,7 +56,7 @@ absl::StatusOr<CommandHeader> RegionStateMachine::Admit(std::string_view& comman
   RETURN_IF_ERROR(region_->CheckVersion(header->version));
   // A source's keys may be served by the target as soon as all replicas are flushed: nothing that
   // comes later may change them.
-  if (region_->merge().IsSource() && header->kind != CommandKind::kMerge) {
+  if (region_->is_merge_source() && header->kind != CommandKind::kMerge) {
     RETURN_IF_ERROR(region_->CheckNotMerging());
   }
   return header;
@@ -67,7 +67,10 @@ multiraft::CommandResult RegionStateMachine::Apply(multiraft::ApplyContext& cont
   const absl::StatusOr<CommandHeader> header = Admit(command);
   if (!header.ok()) return {header.status(), {}, nullptr};
   if (header->kind != CommandKind::kIngest) replays_only_ingestions_ = false;
-  return Execute(context, *header, command);
+  multiraft::CommandResult result = Execute(context, *header, command);
+  // Other commands may end in a write too, after they have read.
+  result.is_idempotent &= header->kind == CommandKind::kWrite;
+  return result;
 }
 
 bool RegionStateMachine::NeedsIngestion(std::string_view command) const {
@@ -195,6 +198,10 @@ void RegionStateMachine::PersistApplied(multiraft::ApplyContext& context, raft::
   if (removed_ || !region_.has_value()) return;
   published_->BeginApplying(applied.index.value());
   PutApplied(context.batch(), self_.region_id, applied);
+}
+
+void RegionStateMachine::DeferApplied(raft::EntryId applied) {
+  published_->BeginApplying(applied.index.value());
 }
 
 multiraft::CommandResult RegionStateMachine::InstallSnapshot(const raft::Snapshot& snapshot) {

@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "absl/status/statusor.h"
+#include "common/base/prefetch.h"
 #include "common/engine/kv_engine.h"
 #include "common/multiraft/state_machine.h"
 #include "store/format/command.h"
@@ -51,6 +52,7 @@ class RegionStateMachine final : public multiraft::StateMachine {
   // The same: it refuses the keys of deleted keyspaces before they disappear.
   void SetCodec(const KeyCodec* codec) { codec_ = codec; }
 
+  void Prefetch() const override { flotilla::Prefetch(&published_->applied, 192); }
   multiraft::CommandResult Apply(multiraft::ApplyContext& context,
                                  std::string_view command) override;
   bool NeedsIngestion(std::string_view command) const override;
@@ -58,6 +60,7 @@ class RegionStateMachine final : public multiraft::StateMachine {
   multiraft::CommandResult ApplyConfChange(multiraft::ApplyContext& context,
                                            const raft::ConfChange& change) override;
   void PersistApplied(multiraft::ApplyContext& context, raft::EntryId applied) override;
+  void DeferApplied(raft::EntryId applied) override;
   multiraft::CommandResult InstallSnapshot(const raft::Snapshot& snapshot) override;
   absl::Status PrepareForLossOfLog() override;
 
@@ -78,12 +81,12 @@ class RegionStateMachine final : public multiraft::StateMachine {
   const std::shared_ptr<PublishedPeer> published_;
   SafePoints* safe_points_ = nullptr;
   const KeyCodec* codec_ = nullptr;
-  std::optional<Region> region_;
   // This peer was removed: its data are deleted and must not come back by what follows in the log.
   bool removed_ = false;
   // A crash would replay nothing but ingestions here. At first that is unknown: the split that has
   // made the region may not be flushed.
   bool replays_only_ingestions_ = false;
+  std::optional<Region> region_;
 };
 
 }  // namespace flotilla::store

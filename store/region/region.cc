@@ -15,12 +15,11 @@ Region::Region(metapb::Region meta, MergeState merge)
       epoch_(EpochOf(meta)),
       is_fenced_(backup::IsFenced(meta)),
       has_quarantined_(HasQuarantined(meta)),
+      is_merge_source_(merge.IsSource()),
       history_(backup::HistoryOf(meta)),
+      range_{meta.start_key(), meta.end_key()},
       meta_(std::move(meta)),
-      merge_(std::move(merge)),
-      range_{meta_.start_key(), meta_.end_key()} {
-  for (const auto& peer : meta_.peers()) stores_.emplace_back(peer.id(), peer.store_id());
-}
+      merge_(std::move(merge)) {}
 
 uint64_t Region::served_version() const { return merge_.IsSource() ? kNoVersion : version(); }
 
@@ -31,11 +30,10 @@ const metapb::Peer* Region::FindPeer(PeerId peer) const {
   return nullptr;
 }
 
-StoreId Region::StoreOf(PeerId peer) const {
-  for (const auto& [member, store] : stores_) {
-    if (member == peer) return store;
-  }
-  return StoreId();
+RegionAddresses Region::addresses() const {
+  RegionAddresses addresses{.epoch = epoch_, .stores = {}};
+  for (const auto& peer : meta_.peers()) addresses.stores.emplace_back(peer.id(), peer.store_id());
+  return addresses;
 }
 
 const metapb::Peer* Region::FindPeerOn(StoreId store) const {

@@ -50,6 +50,20 @@ inline net::Epoch EpochOf(const metapb::Region& region) {
   return {region.region_epoch().conf_ver(), region.region_epoch().version()};
 }
 
+// What each Raft message needs of its region.
+struct RegionAddresses {
+  // 0: the peer is no member.
+  StoreId StoreOf(PeerId peer) const {
+    for (const auto& [member, store] : stores) {
+      if (member == peer) return store;
+    }
+    return StoreId();
+  }
+
+  net::Epoch epoch;
+  absl::InlinedVector<std::pair<PeerId, StoreId>, 3> stores;
+};
+
 class Region {
  public:
   // No request is served at this version.
@@ -64,6 +78,7 @@ class Region {
   net::Epoch epoch() const { return epoch_; }
   uint64_t version() const { return epoch_.version; }
   const MergeState& merge() const { return merge_; }
+  bool is_merge_source() const { return is_merge_source_; }
   // It is being restored, or is a standby (store/operation/fence.h).
   bool is_fenced() const { return is_fenced_; }
   // Some replica is known to differ (store/operation/quarantine.h).
@@ -84,8 +99,7 @@ class Region {
 
   // Null when there is none.
   const metapb::Peer* FindPeer(PeerId peer) const;
-  // 0: the peer is no member.
-  StoreId StoreOf(PeerId peer) const;
+  RegionAddresses addresses() const;
   const metapb::Peer* FindPeerOn(StoreId store) const;
   // True if the region is in a joint configuration, because several members are changing.
   bool InJointState() const;
@@ -115,16 +129,16 @@ class Region {
  private:
   absl::Status KeyOutside(std::string_view engine_key) const;
 
-  // Every message needs these fields. They are copied from meta_, which is scattered in memory.
+  // Every request needs these fields. They are copied from meta_, which is scattered in memory.
   RegionId id_;
   net::Epoch epoch_;
   bool is_fenced_;
   bool has_quarantined_;
+  bool is_merge_source_;
   backup::HistoryState history_;
-  absl::InlinedVector<std::pair<PeerId, StoreId>, 3> stores_;
+  KeyRange range_;
   metapb::Region meta_;
   MergeState merge_;
-  KeyRange range_;
 };
 
 bool IsVoter(const metapb::Peer& peer);

@@ -21,6 +21,7 @@ class FuzzTarget {
 
 std::unique_ptr<FuzzTarget> MakeRaftMessageTarget();
 std::unique_ptr<FuzzTarget> MakeRaftPackingTarget();
+std::unique_ptr<FuzzTarget> MakeRaftFrameTarget();
 std::unique_ptr<FuzzTarget> MakeRaftNodeTarget();
 std::unique_ptr<FuzzTarget> MakeLogRecordTarget();
 std::unique_ptr<FuzzTarget> MakeEngineFileTarget();
@@ -54,6 +55,7 @@ struct NamedTarget {
 inline constexpr NamedTarget kTargets[] = {
     {"raft_message", MakeRaftMessageTarget},
     {"raft_packing", MakeRaftPackingTarget},
+    {"raft_frame", MakeRaftFrameTarget},
     {"raft_node", MakeRaftNodeTarget},
     {"log_record", MakeLogRecordTarget},
     {"engine_file", MakeEngineFileTarget},

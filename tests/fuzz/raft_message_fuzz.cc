@@ -19,8 +19,8 @@ class RaftMessageTarget final : public FuzzTarget {
     raft::v1::Envelope wire;
     if (!wire.ParseFromArray(input.data(), static_cast<int>(input.size()))) return;
     const absl::StatusOr<net::Envelope> envelope = Decode(wire);
-    if (!envelope.ok()) return;
-    CHECK_LE(envelope->message.term.value(), rpc::kMaxRaftNumber);
+    if (!envelope.ok() || net::IsFrame(*envelope)) return;
+    CHECK_LE(envelope->message.term.value(), net::kMaxRaftNumber);
     CHECK_NE(envelope->message.from, envelope->message.to);
     raft::v1::Envelope again;
     rpc::EncodeEnvelope(*envelope, &again);

@@ -84,7 +84,7 @@ bool Availability::IsReplicated() {
   return !led.empty() && std::ranges::all_of(led, [this](const auto& view) {
     std::set<std::string> zones;
     for (const PeerId voter : view->region.conf_state().voters)
-      zones.insert(cluster_.StoreOf(view->region.StoreOf(voter))->zone());
+      zones.insert(cluster_.StoreOf(view->region.addresses().StoreOf(voter))->zone());
     return zones.size() >= 3;
   });
 }

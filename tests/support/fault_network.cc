@@ -101,26 +101,40 @@ void FaultNetwork::Send(net::Envelope envelope) {
   {
     MutexLock lock(mutex_);
     if (muted_.contains(envelope.from_store)) return;
-    // The network of production drops what names nobody.
-    CHECK(net::IsProbe(envelope) ||
-          (envelope.message.from != PeerId() && envelope.message.to != PeerId() &&
-           envelope.message.from != envelope.message.to))
-        << "region " << envelope.region_id << ": a message from peer " << envelope.message.from
-        << " to peer " << envelope.message.to;
-    if (tap_ && !net::IsProbe(envelope)) tap_(envelope);
-    if (passes_ && !passes_(envelope)) return;
-    if (faults_.replay > 0) {
-      Remember(envelope);
-      if (random_.Chance(faults_.replay)) {
-        const std::vector<net::Envelope>& from = random_.Chance(0.5) ? remembered_ : sampled_;
-        Post(from[random_.Uniform(from.size())]);
-      }
+    std::vector<net::Envelope> messages =
+        net::IsFrame(envelope) ? opener_.Open(envelope) : std::vector{envelope};
+    // If the filter drops a part of a frame, the rest travels as ordinary messages.
+    if (std::erase_if(messages, [this](const net::Envelope& one)
+                                    ABSL_NO_THREAD_SAFETY_ANALYSIS { return !Passes(one); }) == 0) {
+      messages = {std::move(envelope)};
     }
-    if (random_.Chance(faults_.drop)) return;
-    Post(envelope);
-    if (random_.Chance(faults_.duplicate)) Post(envelope);
+    for (const net::Envelope& message : messages) PostWithFaults(message);
   }
   if (waker_ != nullptr) waker_->Wake();
+}
+
+bool FaultNetwork::Passes(const net::Envelope& envelope) {
+  // The network of production drops what names nobody.
+  CHECK(net::IsProbe(envelope) ||
+        (envelope.message.from != PeerId() && envelope.message.to != PeerId() &&
+         envelope.message.from != envelope.message.to))
+      << "region " << envelope.region_id << ": a message from peer " << envelope.message.from
+      << " to peer " << envelope.message.to;
+  if (tap_ && !net::IsProbe(envelope)) tap_(envelope);
+  return !passes_ || passes_(envelope);
+}
+
+void FaultNetwork::PostWithFaults(const net::Envelope& envelope) {
+  if (faults_.replay > 0) {
+    Remember(envelope);
+    if (random_.Chance(faults_.replay)) {
+      const std::vector<net::Envelope>& from = random_.Chance(0.5) ? remembered_ : sampled_;
+      Post(from[random_.Uniform(from.size())]);
+    }
+  }
+  if (random_.Chance(faults_.drop)) return;
+  Post(envelope);
+  if (random_.Chance(faults_.duplicate)) Post(envelope);
 }
 
 void FaultNetwork::Post(const net::Envelope& envelope) {

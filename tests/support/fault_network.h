@@ -21,6 +21,7 @@
 #include "common/env/random.h"
 #include "common/env/stage.h"
 #include "common/net/transport.h"
+#include "tests/support/frame_opener.h"
 
 namespace flotilla::testing {
 
@@ -83,6 +84,8 @@ class FaultNetwork final : public env::Stage {
   static constexpr env::Duration kLongestQueue = std::chrono::seconds(1);
 
   void Send(net::Envelope envelope);
+  bool Passes(const net::Envelope& envelope) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void PostWithFaults(const net::Envelope& envelope) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void Post(const net::Envelope& envelope) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void Remember(const net::Envelope& envelope) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   bool IsCut(StoreId from, StoreId to) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
@@ -93,6 +96,7 @@ class FaultNetwork final : public env::Stage {
   Mutex delivering_;  // Held while handlers are called; taken before mutex_.
   mutable Mutex mutex_;
   env::Random random_ ABSL_GUARDED_BY(mutex_);
+  FrameOpener opener_ ABSL_GUARDED_BY(mutex_);
   NetworkFaults faults_ ABSL_GUARDED_BY(mutex_);
   std::function<bool(const net::Envelope&)> passes_ ABSL_GUARDED_BY(mutex_);
   std::map<StoreId, std::unique_ptr<Port>> ports_ ABSL_GUARDED_BY(mutex_);

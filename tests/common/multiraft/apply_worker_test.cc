@@ -3,6 +3,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <algorithm>
+#include <chrono>
 #include <string>
 #include <vector>
 
@@ -23,14 +25,14 @@ using testing::KvGroupStorage;
 
 constexpr RegionId kRegion(1);
 
-// Notes its calls. The command "table" is an ingestion.
+// Notes its calls. The command "table" is an ingestion, and "put" is idempotent.
 struct IngestingMachine final : StateMachine {
   explicit IngestingMachine(std::vector<std::string>* its_calls) : calls(its_calls) {}
   bool NeedsIngestion(std::string_view command) const override { return command == "table"; }
   void Ingest(raft::EntryId at, std::string_view) override { Note("ingest", at); }
-  CommandResult Apply(ApplyContext& context, std::string_view) override {
+  CommandResult Apply(ApplyContext& context, std::string_view command) override {
     Note("apply", context.at());
-    return {};
+    return {.status = {}, .payload = {}, .effect = nullptr, .is_idempotent = command == "put"};
   }
   void PersistApplied(ApplyContext&, raft::EntryId applied) override { Note("write", applied); }
   CommandResult ApplyConfChange(ApplyContext&, const raft::ConfChange&) override { return {}; }
@@ -139,7 +141,9 @@ class ApplyWorkerTest : public ::testing::Test {
                                         .installer = &installer_,
                                         .clock = &clock_,
                                         .metrics = &metrics_,
-                                        .response_gate = &gate_};
+                                        .response_gate = &gate_,
+                                        .max_unsaved_bytes = 1000,
+                                        .max_unsaved_time = std::chrono::seconds(4)};
   ApplyWorker worker_{0, dependencies_};
   ApplyRound round_;
   std::map<RegionId, uint64_t> last_;
@@ -229,7 +233,7 @@ TEST_F(ApplyWorkerTest, ASnapshotReplacesTheStateInItsPlace) {
   auto reports = Reports();
   ASSERT_EQ(reports.size(), 4u);
   const GroupApplied& installed = std::get<AppliedGroups>(reports[2]).groups.at(0);
-  ASSERT_TRUE(installed.installed.has_value());
+  ASSERT_NE(installed.installed, nullptr);
   EXPECT_EQ(installed.installed->voters, snapshot.meta.conf_state.voters);
   EXPECT_EQ(installed.at, (raft::EntryId{Term(3), Index(10)}));
 }
@@ -300,6 +304,80 @@ TEST_F(ApplyWorkerTest, WhatWaitsWhenItStopsIsUndetermined) {
     worker.Submit(std::move(round));
   }
   EXPECT_TRUE(errors::IsUndetermined(status)) << status;
+}
+
+class DeferredPositionTest : public ApplyWorkerTest {
+ protected:
+  static constexpr RegionId kNoting{3};
+
+  DeferredPositionTest() {
+    round_.tasks.emplace_back(
+        StartApplying{kNoting, Incarnation(7), 0, {}, std::make_unique<IngestingMachine>(&calls_)});
+  }
+  // Each command has an entry and a round of its own.
+  void Apply(const std::vector<std::string>& commands, bool may_defer = true) {
+    for (const std::string& command : commands) {
+      AddEntry(kNoting, {command}, "k");
+      std::get<ApplyEntries>(round_.tasks.back()).may_defer = may_defer;
+      Run();
+    }
+  }
+
+  std::vector<std::string> calls_;
+};
+
+TEST_F(DeferredPositionTest, ACommandThatIsNotIdempotentIsWrittenWithItsPosition) {
+  Apply({"put", "put", "swap", "put"});
+  EXPECT_THAT(calls_, ElementsAre("apply 1", "apply 2", "apply 3", "write 3", "apply 4"));
+  EXPECT_EQ(seen_.size(), 4u);
+}
+
+TEST_F(DeferredPositionTest, AGroupThatIsAwakeDefersNone) {
+  Apply({"put"});
+  round_.tasks.emplace_back(SavePosition{kNoting});
+  Apply({"put"}, /*may_defer=*/false);
+  EXPECT_THAT(calls_, ElementsAre("apply 1", "write 1", "apply 2", "write 2"));
+}
+
+TEST_F(DeferredPositionTest, ASweepComesByTimeAndByBytes) {
+  Apply({"put"});
+  ASSERT_EQ(worker_.next_deadline(), clock_.Now() + std::chrono::seconds(4));
+  clock_.Advance(std::chrono::seconds(4));
+  Run();
+  EXPECT_EQ(calls_.back(), "write 1");
+  EXPECT_EQ(worker_.next_deadline(), std::nullopt);
+  Apply(std::vector<std::string>(12, "put"));
+  EXPECT_EQ(std::ranges::count_if(calls_, [](const std::string& call) { return call[0] == 'w'; }),
+            2);
+}
+
+// Each round defers a position of a group that the last sweep has not seen.
+TEST_F(DeferredPositionTest, ASweepBeginsANewCountOfBytes) {
+  for (uint64_t region = 10; region < 50; ++region) {
+    round_.tasks.emplace_back(StartApplying{
+        RegionId(region), Incarnation(7), 0, {}, std::make_unique<IngestingMachine>(&calls_)});
+    AddEntry(RegionId(region), {"put"}, "k");
+    std::get<ApplyEntries>(round_.tasks.back()).may_defer = true;
+    Run();
+  }
+  const auto begins_sweep = [](const std::string& a, const std::string& b) {
+    return a[0] == 'a' && b[0] == 'w';
+  };
+  int sweeps = 0;
+  for (size_t i = 1; i < calls_.size(); ++i) sweeps += begins_sweep(calls_[i - 1], calls_[i]);
+  EXPECT_LE(sweeps, 4) << "each comes after 1,000 bytes, and an entry has 100";
+}
+
+TEST_F(DeferredPositionTest, ItIsSavedBeforeAnIngestionAndBeforeTheGroupStops) {
+  Apply({"put", "table"});
+  Install();
+  Apply({"put"});
+  round_.tasks.emplace_back(StopApplying{kNoting});
+  Run();
+  clock_.Advance(std::chrono::seconds(4));
+  Run();
+  EXPECT_THAT(calls_, ElementsAre("apply 1", "write 1", "ingest 2", "apply 2", "write 2", "apply 3",
+                                  "write 3"));
 }
 
 }  // namespace

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "common/multiraft/host.h"
+#include "tests/common/multiraft/hibernated_hosts.h"
 #include "tests/support/sim_cluster.h"
 
 namespace flotilla::testing {
@@ -21,86 +22,6 @@ using std::chrono::seconds;
 using ::testing::HasSubstr;
 using ::testing::IsEmpty;
 using Kind = KvCommand::Kind;
-
-// An election without rest: the timeout, which is up to twice 10 ticks of 100 ms, twice because two
-// may have met, and the votes.
-constexpr env::Duration kLongestElection = milliseconds(4200);
-
-class HostHibernationTest : public ::testing::Test {
- protected:
-  explicit HostHibernationTest(int regions = 3) : regions_(regions) {}
-
-  void Start(uint64_t seed, uint32_t max_hibernation_ticks = 100'000) {
-    SimClusterOptions options{.seed = seed, .regions = regions_, .max_workers = max_workers_};
-    options.host.hibernate_after_ticks = 5;
-    options.host.max_hibernation_ticks = max_hibernation_ticks;
-    cluster_ = std::make_unique<SimCluster>(options);
-    for (int region = 1; region <= regions_; ++region) {
-      ASSERT_TRUE(cluster_->Put(region, KeyOf(region), ValueOf(region, 1)));
-    }
-    ASSERT_TRUE(AwaitHibernation());
-  }
-
-  static std::string KeyOf(int region) { return fmt::format("r{}", region); }
-  // The history tells writes by their values.
-  static std::string ValueOf(int region, int version) {
-    return fmt::format("v{}.{}", region, version);
-  }
-
-  void TransferTo(int store, int region) {
-    const RegionId id(region);
-    cluster_->store(cluster_->LeaderOf(region))
-        .host()
-        .TransferLeadership(id, PeerOf(id, StoreId(store)), [](absl::Status) {});
-    ASSERT_TRUE(cluster_->world().RunUntil([&] { return cluster_->store(store).IsReadyLeader(id); },
-                                           seconds(5)));
-  }
-
-  bool IsHibernated(int store) {
-    return cluster_->store(store).metrics().ToText().find(
-               fmt::format("flotilla_raft_groups_resting {}\n", regions_)) != std::string::npos;
-  }
-  bool AwaitHibernation() {
-    return cluster_->world().RunUntil(
-        [this] { return IsHibernated(1) && IsHibernated(2) && IsHibernated(3); }, seconds(20));
-  }
-  // How long until the region is written again, from now on.
-  env::Duration TimeToWrite(int region) {
-    const env::Instant start = cluster_->world().now();
-    EXPECT_TRUE(cluster_->Put(region, KeyOf(region), ValueOf(region, 2)));
-    return cluster_->world().now() - start;
-  }
-  std::optional<std::string> ValueOn(int store) {
-    return cluster_->store(store).Storage(RegionId(1)).Get(KeyOf(1));
-  }
-  bool HasLease(int store, int region) {
-    return cluster_->store(store).Lease(RegionId(region))->ValidAt(cluster_->process(store).Now());
-  }
-
-  bool AreAllHibernated() { return IsHibernated(1) && IsHibernated(2) && IsHibernated(3); }
-  void Lose(const std::function<bool(const net::Envelope&)>& is_lost) {
-    cluster_->network().SetFilter([is_lost](const net::Envelope& one) { return !is_lost(one); });
-  }
-  // A follower that gets a proposal wakes.
-  void WakeFollower(int store) {
-    multiraft::Proposal proposal;
-    cluster_->store(store).host().Propose(RegionId(1), std::move(proposal));
-  }
-  // Runs until another store leads the first region. Returns whether the old leader has a lease
-  // then.
-  bool HasLeaseBesideSuccessor(int leader) {
-    const auto has_successor = [&] {
-      return cluster_->store(leader % 3 + 1).IsReadyLeader(RegionId(1)) ||
-             cluster_->store((leader + 1) % 3 + 1).IsReadyLeader(RegionId(1));
-    };
-    EXPECT_TRUE(cluster_->world().RunUntil(has_successor, kLongestElection));
-    return HasLease(leader, 1);
-  }
-
-  int max_workers_ = 0;
-  const int regions_;
-  std::unique_ptr<SimCluster> cluster_;
-};
 
 TEST_F(HostHibernationTest, HibernatedGroupsExchangeNothingAndStoresAFewProbes) {
   Start(1);
@@ -151,7 +72,7 @@ TEST_F(HostHibernationTest, RareWritesCostNoHeartbeatsAndReachAllMembers) {
   for (int store = 1; store <= 3; ++store) EXPECT_EQ(ValueOn(store), ValueOf(1, 21));
   cluster_->world().RunFor(seconds(10));
   cluster_->network().SetFilter(nullptr);
-  EXPECT_EQ(messages, (20 + 1) * 4) << "two appends and two responses each, and for the commit";
+  EXPECT_EQ(messages, 20 * 6) << "each follower gets the entry and its commit, and responds once";
 }
 
 TEST_F(HostHibernationTest, AGroupHibernatesInTheMidstOfManyWrites) {
@@ -358,17 +279,40 @@ TEST_F(HostHibernationTest, ARestartedLeaderIsNotTakenForTheOneBefore) {
   }
 }
 
-TEST_F(HostHibernationTest, AGroupStaysAwakeWhileAMemberIsAwayAndThenHibernates) {
+TEST_F(HostHibernationTest, AGroupHibernatesWithoutAnAbsentMemberAndWakesWhenItReturns) {
   Start(6);
   const int leader = cluster_->LeaderOf(1);
   const int away = leader % 3 + 1;
   cluster_->Crash(away);
-  cluster_->world().RunFor(seconds(5));
-  EXPECT_TRUE(HasLease(leader, 1));
-  ASSERT_TRUE(cluster_->Put(1, KeyOf(1), ValueOf(1, 2)));
+  cluster_->world().RunFor(seconds(8));
+  int heartbeats = 0;
+  Lose([&](const net::Envelope& envelope) {
+    heartbeats += std::holds_alternative<raft::Heartbeat>(envelope.message.body);
+    return false;
+  });
+  for (int version = 2; version <= 10; ++version) {
+    EXPECT_TRUE(HasLease(leader, 1));
+    ASSERT_TRUE(cluster_->Put(1, KeyOf(1), ValueOf(1, version)));
+    cluster_->world().RunFor(seconds(1));
+  }
+  EXPECT_EQ(heartbeats, 0);
+  cluster_->network().SetFilter(nullptr);
   cluster_->Restart(away);
+  // It does not have to campaign first, which a learner never would.
+  EXPECT_TRUE(cluster_->world().RunUntil([&] { return ValueOn(away) == ValueOf(1, 10); },
+                                         milliseconds(950)));
   EXPECT_TRUE(AwaitHibernation());
-  EXPECT_EQ(cluster_->store(away).Storage(RegionId(1)).Get(KeyOf(1)), ValueOf(1, 2));
+}
+
+TEST_F(HostHibernationTest, AnAbsentVoterSupportsNoLease) {
+  Start(6);
+  const int leader = cluster_->LeaderOf(1);
+  cluster_->Crash(leader % 3 + 1);
+  cluster_->world().RunFor(seconds(8));
+  ASSERT_TRUE(IsHibernated(leader) && HasLease(leader, 1));
+  cluster_->network().Isolate(StoreId(leader));
+  cluster_->world().RunFor(milliseconds(820));
+  EXPECT_FALSE(HasLease(leader, 1));
 }
 
 // What should have woken it was lost: it looks by itself, in time.

@@ -15,7 +15,6 @@ namespace {
 using ::testing::IsEmpty;
 
 constexpr RegionId kOne{1};
-constexpr RegionId kTwo{2};
 
 raft::EntryList EntriesOf(uint64_t term, uint64_t first, uint64_t last) {
   return Append(kOne, term, first, last).entries;
@@ -24,81 +23,93 @@ raft::EntryList EntriesOf(uint64_t term, uint64_t first, uint64_t last) {
 // What one of EntriesOf's entries costs.
 uint64_t EntryCost() {
   EntryCache cache(1 << 20);
-  cache.Append(kOne, EntriesOf(1, 1, 1));
+  EntryCache::Group one(&cache);
+  one.Append(EntriesOf(1, 1, 1));
   return cache.bytes();
 }
 
 TEST(EntryCacheTest, ServesARangeOrItsBeginning) {
   EntryCache cache(1 << 20);
-  cache.Append(kOne, EntriesOf(1, 5, 9));
-  EXPECT_EQ(cache.Entries(kOne, Index(6), Index(9), UINT64_MAX), EntriesOf(1, 6, 8));
-  EXPECT_EQ(cache.Entries(kOne, Index(8), Index(20), UINT64_MAX), EntriesOf(1, 8, 9));
-  EXPECT_EQ(cache.Entries(kOne, Index(5), Index(9), 8), EntriesOf(1, 5, 6));
-  EXPECT_EQ(cache.Entries(kOne, Index(5), Index(9), 0), EntriesOf(1, 5, 5));
-  EXPECT_THAT(cache.Entries(kOne, Index(4), Index(9), UINT64_MAX), IsEmpty());
-  EXPECT_THAT(cache.Entries(kOne, Index(10), Index(12), UINT64_MAX), IsEmpty());
-  EXPECT_THAT(cache.Entries(kTwo, Index(5), Index(9), UINT64_MAX), IsEmpty());
-  EXPECT_EQ(cache.TermAt(kOne, Index(9)), Term(1));
-  EXPECT_EQ(cache.TermAt(kOne, Index(10)), std::nullopt);
-  EXPECT_EQ(cache.FirstIndex(kOne), Index(5));
-  EXPECT_EQ(cache.FirstIndex(kTwo), std::nullopt);
+  EntryCache::Group one(&cache);
+  EntryCache::Group two(&cache);
+  one.Append(EntriesOf(1, 5, 9));
+  EXPECT_EQ(one.Entries(Index(6), Index(9), UINT64_MAX), EntriesOf(1, 6, 8));
+  EXPECT_EQ(one.Entries(Index(8), Index(20), UINT64_MAX), EntriesOf(1, 8, 9));
+  EXPECT_EQ(one.Entries(Index(5), Index(9), 8), EntriesOf(1, 5, 6));
+  EXPECT_EQ(one.Entries(Index(5), Index(9), 0), EntriesOf(1, 5, 5));
+  EXPECT_THAT(one.Entries(Index(4), Index(9), UINT64_MAX), IsEmpty());
+  EXPECT_THAT(one.Entries(Index(10), Index(12), UINT64_MAX), IsEmpty());
+  EXPECT_THAT(two.Entries(Index(5), Index(9), UINT64_MAX), IsEmpty());
+  EXPECT_EQ(one.TermAt(Index(9)), Term(1));
+  EXPECT_EQ(one.TermAt(Index(10)), std::nullopt);
+  EXPECT_EQ(one.FirstIndex(), Index(5));
+  EXPECT_EQ(two.FirstIndex(), std::nullopt);
 }
 
 TEST(EntryCacheTest, AnAppendReplacesItsTailAndAGapReplacesAll) {
   EntryCache cache(1 << 20);
-  cache.Append(kOne, EntriesOf(1, 1, 9));
-  cache.Append(kOne, EntriesOf(2, 4, 5));
-  EXPECT_EQ(cache.TermAt(kOne, Index(3)), Term(1));
-  EXPECT_EQ(cache.TermAt(kOne, Index(4)), Term(2));
-  EXPECT_EQ(cache.TermAt(kOne, Index(6)), std::nullopt);
-  cache.Append(kOne, EntriesOf(3, 20, 21));
-  EXPECT_EQ(cache.FirstIndex(kOne), Index(20));
+  EntryCache::Group one(&cache);
+  one.Append(EntriesOf(1, 1, 9));
+  one.Append(EntriesOf(2, 4, 5));
+  EXPECT_EQ(one.TermAt(Index(3)), Term(1));
+  EXPECT_EQ(one.TermAt(Index(4)), Term(2));
+  EXPECT_EQ(one.TermAt(Index(6)), std::nullopt);
+  one.Append(EntriesOf(3, 20, 21));
+  EXPECT_EQ(one.FirstIndex(), Index(20));
   EXPECT_EQ(cache.bytes(), 2 * EntryCost());
 }
 
 TEST(EntryCacheTest, TheOldestEntriesOfAllGroupsGoFirst) {
-  EntryCache cache(10 * EntryCost());
-  cache.Append(kOne, EntriesOf(1, 1, 4));
-  cache.Append(kTwo, EntriesOf(1, 1, 4));
-  cache.Append(kOne, EntriesOf(1, 5, 7));  // One too many.
-  EXPECT_EQ(cache.FirstIndex(kOne), Index(2));
-  cache.Append(kTwo, EntriesOf(1, 5, 8));  // Four more: three of the first, one of the second.
-  EXPECT_EQ(cache.FirstIndex(kOne), Index(5));
-  EXPECT_EQ(cache.FirstIndex(kTwo), Index(2));
+  // A full cache frees a sixteenth of its capacity.
+  EntryCache cache(10 * EntryCost() * 16 / 15 + 1);
+  EntryCache::Group one(&cache);
+  EntryCache::Group two(&cache);
+  one.Append(EntriesOf(1, 1, 4));
+  two.Append(EntriesOf(1, 1, 4));
+  one.Append(EntriesOf(1, 5, 7));  // One too many.
+  EXPECT_EQ(one.FirstIndex(), Index(2));
+  two.Append(EntriesOf(1, 5, 8));  // Four more: three of the first, one of the second.
+  EXPECT_EQ(one.FirstIndex(), Index(5));
+  EXPECT_EQ(two.FirstIndex(), Index(2));
   EXPECT_EQ(cache.bytes(), 10 * EntryCost());
 }
 
 TEST(EntryCacheTest, AnAppendLargerThanTheCacheLeavesItsEnd) {
-  EntryCache cache(3 * EntryCost());
-  cache.Append(kOne, EntriesOf(1, 1, 10));
-  EXPECT_EQ(cache.FirstIndex(kOne), Index(8));
+  EntryCache cache(3 * EntryCost() * 16 / 15 + 1);
+  EntryCache::Group one(&cache);
+  one.Append(EntriesOf(1, 1, 10));
+  EXPECT_EQ(one.FirstIndex(), Index(8));
   EntryCache none(0);
-  none.Append(kOne, EntriesOf(1, 1, 10));
-  EXPECT_EQ(none.FirstIndex(kOne), std::nullopt);
+  EntryCache::Group of_none(&none);
+  of_none.Append(EntriesOf(1, 1, 10));
+  EXPECT_EQ(of_none.FirstIndex(), std::nullopt);
   EXPECT_EQ(none.bytes(), 0);
 }
 
 TEST(EntryCacheTest, TruncatedAndDroppedEntriesAreGone) {
   EntryCache cache(1 << 20);
-  cache.Append(kOne, EntriesOf(1, 1, 10));
-  cache.TruncateTo(kOne, Index(4));
-  EXPECT_EQ(cache.FirstIndex(kOne), Index(5));
-  cache.TruncateTo(kOne, Index(100));
-  EXPECT_EQ(cache.FirstIndex(kOne), std::nullopt);
-  cache.Append(kOne, EntriesOf(1, 1, 10));
-  cache.Drop(kOne);
-  cache.Drop(kOne);
-  cache.TruncateTo(kOne, Index(1));
+  EntryCache::Group one(&cache);
+  one.Append(EntriesOf(1, 1, 10));
+  one.TruncateTo(Index(4));
+  EXPECT_EQ(one.FirstIndex(), Index(5));
+  one.TruncateTo(Index(100));
+  EXPECT_EQ(one.FirstIndex(), std::nullopt);
+  one.Append(EntriesOf(1, 1, 10));
+  one.Drop();
+  one.Drop();
+  one.TruncateTo(Index(1));
   EXPECT_EQ(cache.bytes(), 0);
 }
 
 TEST(EntryCacheTest, HoldsASuffixOfEachLogWithinItsBytes) {
   env::Random random(3);
   EntryCache cache(100 * EntryCost());
+  std::map<RegionId, EntryCache::Group> groups;
   std::map<RegionId, std::map<uint64_t, uint64_t>> logs;
   uint64_t term = 1;
   for (int step = 0; step < 5000; ++step) {
     const RegionId region(random.Between(1, 5));
+    EntryCache::Group& group = groups.try_emplace(region, &cache).first->second;
     auto& log = logs[region];
     const uint64_t choice = random.Uniform(10);
     if (choice < 8) {
@@ -108,18 +119,18 @@ TEST(EntryCacheTest, HoldsASuffixOfEachLogWithinItsBytes) {
       log.erase(log.lower_bound(first), log.end());
       ++term;
       for (uint64_t index = first; index <= last; ++index) log[index] = term;
-      cache.Append(region, EntriesOf(term, first, last));
+      group.Append(EntriesOf(term, first, last));
     } else if (!log.empty()) {
       const uint64_t index = random.Between(log.begin()->first, log.rbegin()->first);
       log.erase(log.begin(), log.upper_bound(index));
-      cache.TruncateTo(region, Index(index));
+      group.TruncateTo(Index(index));
     }
     ASSERT_LE(cache.bytes(), cache.capacity_bytes());
-    const auto first = cache.FirstIndex(region);
+    const auto first = group.FirstIndex();
     if (!first) continue;
     for (const auto& [index, entry_term] : log) {
       if (Index(index) < *first) continue;
-      ASSERT_EQ(cache.TermAt(region, Index(index)), Term(entry_term)) << "step " << step;
+      ASSERT_EQ(group.TermAt(Index(index)), Term(entry_term)) << "step " << step;
     }
   }
 }

@@ -29,15 +29,8 @@ class GroupLogTest : public ::testing::Test {
   void Open() {
     log_.reset();
     log_ = std::make_unique<GroupLog>(
-        kRegion, engine_.Load(kRegion).value_or(GroupState{}), Shared(),
+        kRegion, engine_.Load(kRegion).value_or(GroupState{}), &shared_,
         [](PeerId, Index) { return absl::UnavailableError("being made"); });
-  }
-  SharedLogParts Shared() {
-    return {.engine = &engine_,
-            .cache = &cache_,
-            .fetcher = &fetcher_,
-            .usage = &usage_,
-            .catch_up_bytes = kCatchUpBytes};
   }
   // Runs the readers until they have nothing to do.
   void Fetch() {
@@ -92,6 +85,11 @@ class GroupLogTest : public ::testing::Test {
                       kMaxHeldBytes,
                       [this](FetchedEntries fetched) { fetched_.push_back(std::move(fetched)); }};
   LogUsage usage_;
+  const SharedLogParts shared_{.engine = &engine_,
+                               .cache = &cache_,
+                               .fetcher = &fetcher_,
+                               .usage = &usage_,
+                               .catch_up_bytes = kCatchUpBytes};
   std::unique_ptr<GroupLog> log_;
 };
 
@@ -200,7 +198,7 @@ TEST_F(GroupLogTest, UsageFollowsWhatAllLogsHold) {
   other_state.last = {Term(1), Index(3)};
   other_state.bytes = 12;
   {
-    const GroupLog other(RegionId(10), other_state, Shared(), nullptr);
+    const GroupLog other(RegionId(10), other_state, &shared_, nullptr);
     EXPECT_EQ(usage_.groups(), 2);
     EXPECT_EQ(usage_.bytes(), 13 * kEntry);
   }
@@ -246,7 +244,7 @@ TEST_F(GroupLogDeathTest, OnPersistedMustComeInOrder) {
 TEST_F(GroupLogTest, EntriesAreReadOnceAndKeptForOneRound) {
   Persist(AppendOf(1, 1, 4));
   EXPECT_GT(log_->BytesForFollower(Index(1), 0), 0) << "cached";
-  cache_.TruncateTo(kRegion, Index(2));
+  log_->Uncache(Index(2));
   EXPECT_EQ(log_->BytesForFollower(Index(1), 0), 0);
   EXPECT_FALSE(log_->MayReadForApply(Index(1)));
   EXPECT_EQ(log_->Entries(Index(1), Index(3), 100).status().code(), absl::StatusCode::kUnavailable);
@@ -265,7 +263,7 @@ TEST_F(GroupLogTest, AReadThatAnOverwriteOvertookIsDropped) {
   ASSERT_FALSE(log_->MayReadForApply(Index(5)));
   Fetch();
   Persist(AppendOf(2, 5, 8));
-  cache_.Drop(kRegion);
+  log_->Uncache(Index(8));
   ASSERT_TRUE(Deliver().ok());
   EXPECT_EQ(Read(5, 9), AppendOf(2, 5, 8).entries);
   // Also if it has arrived in the round in which the overwrite becomes durable.
@@ -273,7 +271,7 @@ TEST_F(GroupLogTest, AReadThatAnOverwriteOvertookIsDropped) {
   Fetch();
   ASSERT_TRUE(Deliver().ok());
   Persist(AppendOf(3, 6, 8));
-  cache_.Drop(kRegion);
+  log_->Uncache(Index(8));
   EXPECT_EQ(Read(6, 9), AppendOf(3, 6, 8).entries);
 }
 
@@ -322,7 +320,7 @@ TEST_F(GroupLogTest, GroupsWithLaggingFollowersShareOneWindow) {
   EXPECT_EQ(log_->BytesForFollower(Index(1), kCatchUpBytes), 0);
   GroupState state;
   state.last = {Term(1), Index(3)};
-  GroupLog other(RegionId(10), state, Shared(), nullptr);
+  GroupLog other(RegionId(10), state, &shared_, nullptr);
   other.BytesForFollower(Index(1), 0);
   other.MaybeEndCatchUp();
   EXPECT_EQ(log_->BytesForFollower(Index(1), 0), kCatchUpBytes / 2);

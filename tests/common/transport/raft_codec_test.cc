@@ -158,7 +158,7 @@ TEST(RaftCodecTest, RefusesAMessageFromItsReceiver) {
 
 // Adopted, they would bring the end of 64 bits, behind which there is no next term or index.
 TEST(RaftCodecTest, RefusesNumbersThatNoGroupReaches) {
-  constexpr uint64_t kMax = kMaxRaftNumber;
+  constexpr uint64_t kMax = net::kMaxRaftNumber;
   for (const uint64_t number : {kMax + 1, UINT64_MAX}) {
     EXPECT_FALSE(RefusalOf(raft::Heartbeat{}, Term(number)).ok());
     EXPECT_FALSE(RefusalOf(raft::VoteRequest{false, {Term(1), Index(number)}, false, {}}).ok());

@@ -41,6 +41,19 @@ void AppliedStates::Look(Cluster& cluster) {
   }
 }
 
+std::optional<Index> AppliedStates::ExactIndex(Cluster& cluster, StoreNode& node, RegionId id,
+                                               Index stored) {
+  Index index = stored;
+  if (const store::RegionViewPtr view = node.core().index().Find(id)) {
+    Life& life = lives_[{node.id(), id}];
+    if (life.peer != view->peer || life.generation != view->peer->generation)
+      life = {view->peer, view->peer->generation, cluster.logs().HighestIndex(id)};
+    index = std::max(index, Index(view->peer->applying));
+    if (index >= life.bound) return index;
+  }
+  return cluster.logs().IsFollowedByRawWrite(id, index) ? std::nullopt : std::optional(index);
+}
+
 void AppliedStates::LookAt(Cluster& cluster, StoreNode& node) {
   const auto regions = store::LoadRegions(node.disk().engine);
   CHECK_OK(regions.status());
@@ -52,13 +65,14 @@ void AppliedStates::LookAt(Cluster& cluster, StoreNode& node) {
     CHECK_OK(taken_in.status());
     if (*taken_in) continue;
     cluster.logs().OnApplied(node.id(), id, region.applied);
-    if (cluster.logs().IsFollowedByIngestion(id, region.applied.index)) continue;
+    const std::optional<Index> index = ExactIndex(cluster, node, id, region.applied.index);
+    if (!index.has_value() || cluster.logs().IsFollowedByIngestion(id, *index)) continue;
     const State state{node.id(), HashOf(node, region.state, cluster.plan().txn.clients > 0)};
-    const auto [known, is_new] = states_.emplace(std::pair(id, region.applied.index), state);
+    const auto [known, is_new] = states_.emplace(std::pair(id, *index), state);
     if (is_new || known->second.hash == state.hash) continue;
     cluster.violations().Add(
         fmt::format("applied states: region {} at {} is on store {} another one than on store {}",
-                    id, region.applied.index, node.id(), known->second.store));
+                    id, *index, node.id(), known->second.store));
   }
 }
 

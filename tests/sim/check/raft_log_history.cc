@@ -23,6 +23,18 @@ bool IsPromise(const raft::MessageBody& body) {
   return std::holds_alternative<raft::AppendResponse>(body);
 }
 
+bool BeginsRawWrite(std::string_view command) {
+  const auto header = store::TakeCommandHeader(command);
+  if (!header.ok() || header->kind != store::CommandKind::kWrite) return false;
+  const auto operation = store::TakeWriteOperation(command);
+  return !operation.ok() || operation->cf == engine::ColumnFamily::kDefault;
+}
+
+bool IsFollowedBy(const std::set<Index>& wanted, const std::set<Index>& skipped, Index index) {
+  for (++index; !wanted.contains(index) && skipped.contains(index);) ++index;
+  return wanted.contains(index);
+}
+
 }  // namespace
 
 void RaftLogHistory::OnWritten(StoreId store, const raftlog::LogBatch& written,
@@ -37,12 +49,15 @@ void RaftLogHistory::OnWritten(StoreId store, const raftlog::LogBatch& written,
       region.removed.emplace(tombstone->peer_id, clock_->Now());
     }
     for (const raft::Entry& entry : change.entries) {
+      region.highest = std::max(region.highest, entry.index);
       if (entry.type != raft::EntryType::kNormal) continue;
       std::string_view command;
       if (!multiraft::CommandFrameReader(entry.data.view()).Next(command)) {
         region.without_commands.insert(entry.index);
       } else if (command.starts_with(static_cast<char>(store::CommandKind::kIngest))) {
         region.ingestions.insert(entry.index);
+      } else if (BeginsRawWrite(command)) {
+        region.raw_writes.insert(entry.index);
       }
     }
     if (change.hard_state) CheckCommits(store, change, log);
@@ -57,9 +72,12 @@ void RaftLogHistory::OnWritten(StoreId store, const raftlog::LogBatch& written,
 
 bool RaftLogHistory::IsFollowedByIngestion(RegionId region_id, Index applied) {
   const Region& region = regions_[region_id];
-  Index next = applied + 1;
-  while (!region.ingestions.contains(next) && region.without_commands.contains(next)) ++next;
-  return region.ingestions.contains(next);
+  return IsFollowedBy(region.ingestions, region.without_commands, applied);
+}
+
+bool RaftLogHistory::IsFollowedByRawWrite(RegionId region_id, Index applied) {
+  const Region& region = regions_[region_id];
+  return IsFollowedBy(region.raw_writes, region.without_commands, applied);
 }
 
 void RaftLogHistory::CheckEntries(StoreId store, const raftlog::LogChange& change,

@@ -35,6 +35,10 @@ class RaftLogHistory {
   void OnApplied(StoreId store, RegionId region, raft::EntryId applied);
   // Whether a replica that has applied so far may have the tables of later entries already.
   bool IsFollowedByIngestion(RegionId region, Index applied);
+  // Whether the next command may have been applied without its position.
+  bool IsFollowedByRawWrite(RegionId region, Index applied);
+  // The highest index that a log of the region has had.
+  Index HighestIndex(RegionId region) { return regions_[region].highest; }
 
  private:
   struct Logged {
@@ -51,7 +55,9 @@ class RaftLogHistory {
     std::map<Index, Committed> committed;
     // In any term.
     std::set<Index> ingestions;
+    std::set<Index> raw_writes;
     std::set<Index> without_commands;
+    Index highest;
     Term newest;  // Of all entries.
     // How far the commits of a store were looked at.
     std::map<StoreId, Index> looked_at;

@@ -14,14 +14,16 @@ using Rows = std::map<std::pair<engine::ColumnFamily, std::string>, std::string>
 using store::RegionView;
 using store::RegionViewPtr;
 
-raft::EntryId AppliedOn(StoreNode& node, RegionId region) {
+// The stored position may have been deferred.
+Index AppliedOn(StoreNode& node, RegionId region) {
   const auto applied =
       node.disk().engine.Get(engine::ColumnFamily::kMeta, store::AppliedKey(region));
   CHECK_OK(applied.status());
   if (!applied->has_value()) return {};
   const auto decoded = store::DecodeApplied(**applied);
   CHECK_OK(decoded.status());
-  return *decoded;
+  const RegionViewPtr view = node.core().index().Find(region);
+  return view == nullptr ? decoded->index : std::max(decoded->index, Index(view->peer->applying));
 }
 
 Rows RowsOn(StoreNode& node, const KeyRange& range) {
@@ -49,14 +51,14 @@ std::string WhatIsBehind(Cluster& cluster, const RegionView& leader, const metap
   }
   if (view->region.epoch() != region.epoch()) return name + " has another epoch";
   StoreNode& leading = *cluster.StoreOf(StoreId(leader.self.store_id()));
-  const raft::EntryId goal = AppliedOn(leading, region.id());
-  const raft::EntryId applied = AppliedOn(*node, region.id());
+  const Index goal = AppliedOn(leading, region.id());
+  const Index applied = AppliedOn(*node, region.id());
   if (applied == goal) return "";
-  if (earlier.contains(region.id()) && applied.index >= earlier.at(region.id()) &&
+  if (earlier.contains(region.id()) && applied >= earlier.at(region.id()) &&
       RowsOn(*node, region.range()) == RowsOn(leading, region.range())) {
     return "";
   }
-  return fmt::format("{} has applied {} of {}", name, applied.index, goal.index);
+  return fmt::format("{} has applied {} of {}", name, applied, goal);
 }
 
 std::string WhatPdMisses(Cluster& cluster, const std::vector<RegionViewPtr>& led) {
@@ -105,7 +107,7 @@ AppliedIndexes AppliedByLeaders(Cluster& cluster) {
   AppliedIndexes applied;
   for (const RegionViewPtr& view : cluster.Led()) {
     const RegionId id = view->region.id();
-    applied[id] = AppliedOn(*cluster.StoreOf(StoreId(view->self.store_id())), id).index;
+    applied[id] = AppliedOn(*cluster.StoreOf(StoreId(view->self.store_id())), id);
   }
   return applied;
 }

@@ -180,14 +180,14 @@ TEST(MessageFaultsTest, StrangersOfThePastAreNotListenedTo) {
   StoreCluster cluster(Options(7));
   ASSERT_TRUE(cluster.Put(Key(0), "v"));
   const auto before = Summarize(cluster);
-  const raft::EntryId far{Term(rpc::kMaxRaftNumber), Index(rpc::kMaxRaftNumber)};
+  const raft::EntryId far{Term(net::kMaxRaftNumber), Index(net::kMaxRaftNumber)};
   const raft::MessageBody bodies[] = {
       raft::VoteRequest{false, far, false, {}},
       raft::VoteResponse{},
       raft::AppendRequest{far, far.index, {}},
       raft::AppendResponse{far.index},
       raft::Heartbeat{far.index, 1},
-      raft::HeartbeatResponse{rpc::kMaxRaftNumber},
+      raft::HeartbeatResponse{net::kMaxRaftNumber},
       raft::TimeoutNow{},
       raft::TransferLeaderRequest{PeerId(999)},
       raft::ReadIndexRequest{},

@@ -5,6 +5,7 @@
 #include <chrono>
 #include <string>
 
+#include "store/region/region_storage.h"
 #include "tests/store/store_cluster.h"
 
 namespace flotilla::store {
@@ -67,6 +68,40 @@ TEST_F(RegionHibernationTest, ALostFollowerIsReportedThoughNobodyUsesTheRegion) 
   cluster_.Crash(lost);
   EXPECT_TRUE(cluster_.RunUntil([&] { return reported; }, seconds(10)));
   cluster_.pd().on_heartbeat = nullptr;
+}
+
+// It does not wait for the next routine report.
+TEST(RegionHibernationReportTest, AFollowerWithoutWhichARegionHibernatesIsSoonReportedAsDown) {
+  for (uint64_t seed = 1; seed <= 8; ++seed) {
+    StoreClusterOptions options;
+    options.seed = seed;
+    options.host.hibernate_after_ticks = 3;
+    options.peer.heartbeat_interval = std::chrono::minutes(10);
+    StoreCluster cluster(options);
+    ASSERT_TRUE(cluster.Put(kKey, "v"));
+    cluster.world().RunFor(seconds(30) + milliseconds(125 * seed));
+    bool is_down = false;
+    cluster.pd().on_heartbeat = [&](const auto& report) { is_down = report.down_peers_size() > 0; };
+    cluster.Crash(static_cast<int>(cluster.LeaderOf(kKey)->self.store_id()) % 3 + 1);
+    EXPECT_TRUE(cluster.RunUntil([&] { return is_down; }, seconds(8))) << "seed " << seed;
+    cluster.pd().on_heartbeat = nullptr;
+  }
+}
+
+TEST_F(RegionHibernationTest, WritesThatWereFlushedWithoutTheirPositionSurviveACrashOfAllStores) {
+  ASSERT_TRUE(cluster_.Put(kKey, "0"));
+  ASSERT_TRUE(cluster_.RunUntil([this] { return AllHibernated(); }));
+  const RegionId region = cluster_.LeaderOf(kKey)->region.id();
+  for (int i = 1; i <= 20; ++i) ASSERT_TRUE(cluster_.Put(kKey, std::to_string(i)));
+  cluster_.world().RunFor(milliseconds(200));
+  for (const int store : {1, 2, 3}) {
+    const Index applied(cluster_.ViewOn(store, kKey)->peer->applying);
+    ASSERT_TRUE(cluster_.engine(store).Flush().ok());
+    EXPECT_LE(LoadFlushedApplied(cluster_.engine(store), region)->index + 20, applied);
+  }
+  for (const int store : {1, 2, 3}) cluster_.Crash(store);
+  for (const int store : {1, 2, 3}) cluster_.Restart(store);
+  EXPECT_EQ(cluster_.Get(kKey), "20");
 }
 
 // A merge begins only when no follower is away, and at rest none is heard of.

@@ -88,6 +88,23 @@ TEST_F(RegionStateMachineTest, WhatFollowsItsRemovalIsUndetermined) {
   EXPECT_TRUE(errors::IsUndetermined(write.status)) << "the others apply it";
 }
 
+TEST_F(RegionStateMachineTest, OnlyRawPutsAndDeletesAreIdempotent) {
+  const auto is_idempotent = [this](engine::ColumnFamily cf, bool deletes_range = false) {
+    WriteCommand write(1, 0);
+    write.Put(engine::ColumnFamily::kDefault, "b", "value");
+    write.Delete(cf, "c");
+    if (deletes_range) write.DeleteRange({"d", "e"});
+    return machine_.Apply(context(), std::move(write).Take()).is_idempotent;
+  };
+  EXPECT_TRUE(is_idempotent(engine::ColumnFamily::kDefault));
+  EXPECT_FALSE(is_idempotent(engine::ColumnFamily::kLock));
+  EXPECT_FALSE(is_idempotent(engine::ColumnFamily::kDefault, /*deletes_range=*/true));
+  CompareAndSwap swap;
+  swap.key = "k";
+  swap.expect_absent = swap.remove = true;
+  EXPECT_FALSE(machine_.Apply(context(), EncodeCompareAndSwap(1, swap)).is_idempotent);
+}
+
 TEST_F(RegionStateMachineTest, ATombstoneTellsWhereThePeerWasRemoved) {
   ASSERT_TRUE(RemoveSelf().status.ok());
   Write();

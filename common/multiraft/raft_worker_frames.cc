@@ -1,0 +1,69 @@
+// The part of RaftWorker that connects frames and peers. See raft_worker.h.
+#include <utility>
+
+#include "common/base/log.h"
+#include "common/base/prefetch.h"
+#include "common/multiraft/raft_worker.h"
+#include "common/net/region_shard.h"
+
+namespace flotilla::multiraft {
+
+void RaftWorker::OnFrame(const net::Envelope& frame) {
+  net::FrameReader reader(frame);
+  net::Run run;
+  switch (reader.head().kind) {
+    case net::FrameKind::kAppends:
+      frame_receiver_.Receive(frame, reader, [this, overloaded = IsBehind(2)](net::Envelope& row) {
+        if (Peer* peer = Find(row.region_id)) {
+          peer->StepRow(std::move(row), overloaded);
+        } else if (net::ShardOf(row.region_id, env_.config->raft_workers) == number_) {
+          OnMessageToAbsent(net::Envelope(row));
+        }
+      });
+      break;
+    case net::FrameKind::kAcknowledgement:
+      env_.health.contacts.answered_appends.insert(frame.from_store);
+      while (reader.Next(run)) frame_sender_.OnAcknowledged(frame.from_store, run);
+      break;
+    case net::FrameKind::kCommits:
+      while (reader.Next(run)) frame_receiver_.OnCommitted(frame.from_store, run);
+      break;
+  }
+  if (!reader.is_malformed()) return;
+  env_.metrics->messages_dropped.Increment();
+  LOG_WARN("a frame of Raft messages from store {} is malformed, and its rest is dropped",
+           frame.from_store);
+}
+
+bool RaftWorker::HasApplied(const net::Row& row) {
+  const Peer* const peer = Find(row.region_id);
+  return peer != nullptr && peer->HasApplied(row.last);
+}
+
+bool RaftWorker::TryTellCommit(const net::Row& row) {
+  Peer* const peer = Find(row.region_id);
+  return peer != nullptr && peer->TryTellCommit(row.last);
+}
+
+void RaftWorker::LearnCommit(const net::Row& row) {
+  if (Peer* peer = Find(row.region_id)) peer->LearnCommit(row.last);
+}
+
+void RaftWorker::StepAcceptance(net::Envelope&& acceptance) {
+  if (Peer* peer = Find(acceptance.region_id))
+    peer->Step(std::move(acceptance), /*overloaded=*/false);
+}
+
+void RaftWorker::Prefetch(RegionId region_id) {
+  constexpr size_t kHotBytesOfDelegate = 256;
+  const auto found = peers_.find(region_id);
+  if (found == peers_.end()) return;
+  flotilla::Prefetch(found->second.delegate, kHotBytesOfDelegate);
+  found->second.peer->Prefetch();
+}
+
+void RaftWorker::Watch(RegionId region_id) {
+  if (Peer* peer = Find(region_id)) peer->Watch();
+}
+
+}  // namespace flotilla::multiraft

@@ -1,0 +1,1 @@
+flotilla_test(common_net_test DEPS flotilla::net LABELS asan)
