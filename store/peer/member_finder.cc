@@ -1,5 +1,7 @@
 #include "store/peer/member_finder.h"
 
+#include <vector>
+
 #include "common/base/log.h"
 #include "store/region/message_context.h"
 
@@ -26,6 +28,7 @@ void MemberFinder::Ask(const PeerIdentity& self) {
   }
   asked_.Increment();
   pd_->GetRegionById(self.region_id, [this, self](absl::StatusOr<pdpb::Region> found) {
+    if (absl::IsNotFound(found.status())) return AskAllStores(self);
     under_way_.fetch_sub(1);
     if (!found.ok()) {
       LOG_INFO("region {} peer {}: no leader, and PD returned no members: {}", self.region_id,
@@ -38,6 +41,22 @@ void MemberFinder::Ask(const PeerIdentity& self) {
       transport_->Send(AskWhetherMember(self, PeerId(peer.id()), store));
     }
   });
+}
+
+// The region may have merged into another one. Its last members keep their tombstones for as long
+// as this peer exists, and each tombstone answers for all peers up to its own id.
+void MemberFinder::AskAllStores(const PeerIdentity& self) {
+  const auto ask = [this, self](const absl::StatusOr<std::vector<metapb::Store>>& stores) {
+    under_way_.fetch_sub(1);
+    LOG_INFO("region {} peer {}: no leader, and PD does not know the region; asking all stores",
+             self.region_id, self.peer_id);
+    const PeerId lowest(self.peer_id == PeerId(1) ? 2 : 1);
+    for (const metapb::Store& store : stores.value_or(std::vector<metapb::Store>())) {
+      if (StoreId(store.id()) != self.store_id)
+        transport_->Send(AskWhetherMember(self, lowest, StoreId(store.id())));
+    }
+  };
+  pd_->GetAllStores(/*exclude_tombstones=*/true, ask);
 }
 
 }  // namespace flotilla::store

@@ -31,6 +31,8 @@ class MemberFinder {
   void Ask(const PeerIdentity& self);
 
  private:
+  void AskAllStores(const PeerIdentity& self);
+
   pdclient::PdClient* const pd_;
   net::Transport* const transport_;
   metrics::Counter& asked_;

@@ -71,6 +71,18 @@ TEST_F(RemovedPeerTest, GoesThoughAllWhomItKnowsWereRemovedBeforeIt) {
   EXPECT_EQ(cluster_.Get(kKey), "value");
 }
 
+// As after a merge into a neighbour.
+TEST_F(RemovedPeerTest, GoesThoughPdNoLongerKnowsItsRegion) {
+  RemoveAllOfTheFirst();
+  for (uint64_t store = 1; store <= 5; ++store) cluster_.pd().stores[store].set_id(store);
+  cluster_.pd().bootstrapped.reset();
+  cluster_.network().Heal();
+  EXPECT_TRUE(cluster_.RunUntil([&] {
+    cluster_.pd().heartbeats.clear();
+    return cluster_.ViewOn(3, kKey) == nullptr;
+  }));
+}
+
 TEST_F(RemovedPeerTest, StaysWhilePdIsAwayAndGoesAfterwards) {
   RemoveAllOfTheFirst();
   cluster_.pd().down = absl::UnavailableError("PD is away");
