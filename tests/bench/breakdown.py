@@ -25,7 +25,7 @@ COUNTS = {
     "requests": "flotilla_rpc_requests_total",
     "entries": "flotilla_raft_entries_proposed_total",
     "Readies": "flotilla_raft_readies_total",
-    "Raft messages": "flotilla_raft_peer_messages_sent_total",
+    "Raft messages": "flotilla_raft_messages_sent_total",
     "gRPC messages between stores": "flotilla_raft_batches_sent_total",
     "log syncs": "flotilla_raftlog_write_seconds_count",
 }
