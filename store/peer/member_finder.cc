@@ -48,10 +48,15 @@ void MemberFinder::Ask(const PeerIdentity& self) {
 void MemberFinder::AskAllStores(const PeerIdentity& self) {
   const auto ask = [this, self](const absl::StatusOr<std::vector<metapb::Store>>& stores) {
     under_way_.fetch_sub(1);
+    if (!stores.ok()) {
+      LOG_INFO("region {} peer {}: no leader, and PD returned no stores: {}", self.region_id,
+               self.peer_id, stores.status().ToString());
+      return;
+    }
     LOG_INFO("region {} peer {}: no leader, and PD does not know the region; asking all stores",
              self.region_id, self.peer_id);
     const PeerId lowest(self.peer_id == PeerId(1) ? 2 : 1);
-    for (const metapb::Store& store : stores.value_or(std::vector<metapb::Store>())) {
+    for (const metapb::Store& store : *stores) {
       if (StoreId(store.id()) != self.store_id)
         transport_->Send(AskWhetherMember(self, lowest, StoreId(store.id())));
     }
