@@ -114,7 +114,7 @@ void FaultNetwork::Send(net::Envelope envelope) {
 }
 
 bool FaultNetwork::Passes(const net::Envelope& envelope) {
-  // The network of production drops what names nobody.
+  // The real transport drops a message without a sender or a receiver.
   CHECK(net::IsProbe(envelope) ||
         (envelope.message.from != PeerId() && envelope.message.to != PeerId() &&
          envelope.message.from != envelope.message.to))
