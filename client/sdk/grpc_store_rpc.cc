@@ -3,6 +3,7 @@
 #include <spdlog/fmt/fmt.h>
 
 #include <algorithm>
+#include <array>
 #include <utility>
 #include <vector>
 
@@ -21,7 +22,6 @@ namespace flotilla::client {
 namespace {
 
 using BatchRequest = rpc::BatchClient::Request;
-using BatchResponse = rpc::BatchClient::Response;
 
 // The largest write that stores accept by default. The store is asked before a larger one is sent,
 // which then is an RPC of its own: a message that the server does not accept ends its RPC, and a
@@ -63,11 +63,11 @@ absl::Status FromUnary(const absl::Status& status) {
 
 // Whether the request had better be sent to another store than wait for a silent one. A raw write
 // would become undetermined. A repeated request waits, because a narrow link also looks silent.
-bool MayAbandon(const BatchRequest& command, const kvrpcpb::Context& context) {
-  const bool is_raw_write = command.has_rawput() || command.has_rawbatchput() ||
-                            command.has_rawdelete() || command.has_rawbatchdelete() ||
-                            command.has_rawdeleterange();
-  return !is_raw_write && !command.has_deleterange() && !context.is_retry_request();
+bool MayAbandon(BatchRequest::CmdCase command, const kvrpcpb::Context& context) {
+  constexpr std::array kWithoutTransaction = {
+      BatchRequest::kRawPut,         BatchRequest::kRawBatchPut,    BatchRequest::kRawDelete,
+      BatchRequest::kRawBatchDelete, BatchRequest::kRawDeleteRange, BatchRequest::kDeleteRange};
+  return std::ranges::count(kWithoutTransaction, command) == 0 && !context.is_retry_request();
 }
 
 void EndOnce(rpc::Done& done, const absl::Status& status) {
@@ -166,11 +166,12 @@ class GrpcStoreConnector::Connection final : public StoreConnection,
     if (method.kind == Kind::kLimitedSize && request.ByteSizeLong() > kLargeBytes) {
       return CallIfItFits(method, request, response, deadline, std::move(done));
     }
-#define FLOTILLA_STREAM(NAME, MESSAGE, FIELD)                                             \
-  if (uses_batch() && method.name == methods::k##NAME.name) {                             \
-    return CallOnStream<&BatchRequest::mutable_##FIELD, &BatchResponse::mutable_##FIELD>( \
-        static_cast<const kvrpcpb::MESSAGE##Request&>(request),                           \
-        static_cast<kvrpcpb::MESSAGE##Response*>(response), deadline, std::move(done));   \
+#define FLOTILLA_STREAM(NAME, MESSAGE)                                                      \
+  if (uses_batch() && method.name == methods::k##NAME.name) {                               \
+    const auto& context = static_cast<const kvrpcpb::MESSAGE##Request&>(request).context(); \
+    return CallOnStream({BatchRequest::k##MESSAGE, &request, response,                      \
+                         MayAbandon(BatchRequest::k##MESSAGE, context)},                    \
+                        deadline, std::move(done));                                         \
   }
     FLOTILLA_STREAM_COMMANDS(FLOTILLA_STREAM)
 #undef FLOTILLA_STREAM
@@ -288,29 +289,20 @@ class GrpcStoreConnector::Connection final : public StoreConnection,
                                    std::chrono::milliseconds(1));
   }
 
-  // The arms are the command's fields in the messages of the stream.
-  template <auto kRequestArm, auto kResponseArm, typename Request, typename Response>
-  void CallOnStream(const Request& request, Response* response, env::Instant deadline,
-                    rpc::Done done) {
+  void CallOnStream(rpc::BatchClient::Command command, env::Instant deadline, rpc::Done done) {
     RpcThreads::Turn turn = TakeTurn();
     const Line line = LineOf(turn.get());
     if (line.stream == nullptr) return std::move(done)(ShutDown());
     if (!watch_->BeginCall()) return std::move(done)(Silent());
-    BatchRequest command;
-    *(command.*kRequestArm)() = request;
     // A tunnel may be one narrow connection, and the proxy watches the store by itself.
-    const bool may_abandon = !line.has_detour && MayAbandon(command, request.context());
-    line.stream->Send(
-        std::move(command), TimeUntil(deadline),
-        [response, watch = watch_, turn = std::move(turn),
-         done = std::move(done)](absl::StatusOr<BatchResponse> answer) mutable {
-          turn.reset();
-          watch->EndCall(answer.status());
-          if (!answer.ok()) return std::move(done)(FromBatch(answer.status()));
-          response->Swap(((*answer).*kResponseArm)());
-          std::move(done)(absl::OkStatus());
-        },
-        may_abandon);
+    if (line.has_detour) command.may_abandon = false;
+    line.stream->Send(command, TimeUntil(deadline),
+                      [watch = watch_, turn = std::move(turn),
+                       done = std::move(done)](const absl::Status& status) mutable {
+                        turn.reset();
+                        watch->EndCall(status);
+                        std::move(done)(status.ok() ? status : FromBatch(status));
+                      });
   }
 
   void CallIfItFits(UntypedStoreMethod method, const Message& request, Message* response,

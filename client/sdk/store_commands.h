@@ -2,41 +2,40 @@
 //
 //   NAME     the method
 //   MESSAGE  the messages are kvrpcpb.MESSAGERequest and kvrpcpb.MESSAGEResponse
-//   FIELD    MESSAGE in lower case: the accessor of the batch stream's messages
 #ifndef FLOTILLA_CLIENT_SDK_STORE_COMMANDS_H_
 #define FLOTILLA_CLIENT_SDK_STORE_COMMANDS_H_
 
-// Each calls X(NAME, MESSAGE, FIELD) for every command of the batch stream,
-#define FLOTILLA_RAW_STREAM_COMMANDS(X)             \
-  X(RawGet, RawGet, rawget)                         \
-  X(RawBatchGet, RawBatchGet, rawbatchget)          \
-  X(RawScan, RawScan, rawscan)                      \
-  X(RawBatchScan, RawBatchScan, rawbatchscan)       \
-  X(RawPut, RawPut, rawput)                         \
-  X(RawBatchPut, RawBatchPut, rawbatchput)          \
-  X(RawDelete, RawDelete, rawdelete)                \
-  X(RawBatchDelete, RawBatchDelete, rawbatchdelete) \
-  X(RawDeleteRange, RawDeleteRange, rawdeleterange) \
-  X(GetHealthFeedback, GetHealthFeedback, gethealthfeedback)
+// Each calls X(NAME, MESSAGE) for every command of the batch stream,
+#define FLOTILLA_RAW_STREAM_COMMANDS(X) \
+  X(RawGet, RawGet)                     \
+  X(RawBatchGet, RawBatchGet)           \
+  X(RawScan, RawScan)                   \
+  X(RawBatchScan, RawBatchScan)         \
+  X(RawPut, RawPut)                     \
+  X(RawBatchPut, RawBatchPut)           \
+  X(RawDelete, RawDelete)               \
+  X(RawBatchDelete, RawBatchDelete)     \
+  X(RawDeleteRange, RawDeleteRange)     \
+  X(GetHealthFeedback, GetHealthFeedback)
 
-#define FLOTILLA_TXN_STREAM_COMMANDS(X)                              \
-  X(KvGet, Get, get)                                                 \
-  X(KvScan, Scan, scan)                                              \
-  X(KvPrewrite, Prewrite, prewrite)                                  \
-  X(KvCommit, Commit, commit)                                        \
-  X(KvCleanup, Cleanup, cleanup)                                     \
-  X(KvBatchGet, BatchGet, batchget)                                  \
-  X(KvBatchRollback, BatchRollback, batchrollback)                   \
-  X(KvScanLock, ScanLock, scanlock)                                  \
-  X(KvResolveLock, ResolveLock, resolvelock)                         \
-  X(KvDeleteRange, DeleteRange, deleterange)                         \
-  X(KvPessimisticLock, PessimisticLock, pessimisticlock)             \
-  X(KVPessimisticRollback, PessimisticRollback, pessimisticrollback) \
-  X(KvCheckTxnStatus, CheckTxnStatus, checktxnstatus)                \
-  X(KvTxnHeartBeat, TxnHeartBeat, txnheartbeat)                      \
-  X(KvCheckSecondaryLocks, CheckSecondaryLocks, checksecondarylocks)
+#define FLOTILLA_TXN_STREAM_COMMANDS(X)         \
+  X(KvGet, Get)                                 \
+  X(KvScan, Scan)                               \
+  X(KvPrewrite, Prewrite)                       \
+  X(KvCommit, Commit)                           \
+  X(KvCleanup, Cleanup)                         \
+  X(KvBatchGet, BatchGet)                       \
+  X(KvBatchRollback, BatchRollback)             \
+  X(KvScanLock, ScanLock)                       \
+  X(KvResolveLock, ResolveLock)                 \
+  X(KvDeleteRange, DeleteRange)                 \
+  X(KvPessimisticLock, PessimisticLock)         \
+  X(KVPessimisticRollback, PessimisticRollback) \
+  X(KvCheckTxnStatus, CheckTxnStatus)           \
+  X(KvTxnHeartBeat, TxnHeartBeat)               \
+  X(KvCheckSecondaryLocks, CheckSecondaryLocks)
 
-// and X(NAME, MESSAGE) for those that the public protocol has as unary calls only.
+// and for those that the public protocol has as unary calls only.
 #define FLOTILLA_RAW_UNARY_COMMANDS(X) \
   X(RawGetKeyTTL, RawGetKeyTTL)        \
   X(RawChecksum, RawChecksum)          \

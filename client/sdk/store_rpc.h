@@ -41,7 +41,7 @@ struct StoreMethod : UntypedStoreMethod {
 
 // The commands of the public protocol, such as kRawGet.
 namespace methods {
-#define FLOTILLA_DECLARE(NAME, MESSAGE, ...)                                                   \
+#define FLOTILLA_DECLARE(NAME, MESSAGE)                                                        \
   inline constexpr StoreMethod<kvrpcpb::MESSAGE##Request, kvrpcpb::MESSAGE##Response> k##NAME( \
       "tikvpb.Tikv/" #NAME, UntypedStoreMethod::Kind::kLimitedSize);
 FLOTILLA_COMMANDS(FLOTILLA_DECLARE)

@@ -15,7 +15,9 @@
 #include "common/base/bytes.h"
 #include "common/base/mutex.h"
 #include "common/errors/region_error.h"
+#include "common/rpc/batch_command.h"
 #include "common/rpc/channel.h"
+#include "flotilla/batch_frame.pb.h"
 
 namespace flotilla::rpc {
 namespace {
@@ -34,17 +36,40 @@ constexpr size_t kEnoughRequests = 64;
 // and the store would take turns. Writes gain from larger messages, because they share log entries.
 constexpr size_t kMaxGets = 2 * kEnoughRequests;
 
+using batch::v1::BatchAnswersFrame;
+using batch::v1::BatchCommandsFrame;
+
+absl::Status ParseAnswer(const std::string& answer, const BatchClient::Command& to,
+                         const std::string& address) {
+  const UnparsedCommand command(answer);
+  if (command.field == to.field && command.is_alone &&
+      to.response->ParseFromArray(command.body.data(), static_cast<int>(command.body.size())))
+      [[likely]] {
+    return absl::OkStatus();
+  }
+  BatchClient::Response whole;
+  const bool is_parsed = whole.ParseFromString(answer);
+  if (is_parsed && whole.cmd_case() == BatchClient::Response::CMD_NOT_SET)
+    return absl::UnimplementedError(address + " does not support the command");
+  if (!is_parsed || (to.field != FrameWriter::kWhole && to.field != whole.cmd_case()))
+    return errors::Undetermined("the answer of " + address + " does not fit the request");
+  const auto* const arm = whole.GetDescriptor()->FindFieldByNumber(to.field);
+  to.response->CopyFrom(arm == nullptr ? whole : whole.GetReflection()->GetMessage(whole, arm));
+  return absl::OkStatus();
+}
+
 }  // namespace
 
 // The table of requests that wait for an answer. Not thread-safe: its owner locks.
 class BatchClient::Pending {
  public:
   struct Ended {
-    Callback callback;
-    bool sent;
+    Done callback;
+    Command command;
+    bool sent = false;
   };
 
-  uint64_t Add(env::Instant deadline, Callback callback, bool may_abandon) {
+  uint64_t Add(env::Instant deadline, const Command& command, Done callback) {
     if (free_.empty()) {
       free_.push_back(static_cast<uint32_t>(slots_.size()));
       slots_.emplace_back();
@@ -54,25 +79,25 @@ class BatchClient::Pending {
     Slot& slot = slots_[index];
     slot.used = true;
     slot.sent = false;
-    slot.may_abandon = may_abandon;
+    slot.command = command;
     slot.deadline = deadline;
     slot.callback = std::move(callback);
     ++size_;
     return uint64_t{slot.generation} << 32 | index;
   }
 
-  // False when the request has ended already, or the next sweep will end it.
-  bool MarkSent(uint64_t id, env::Instant now) {
+  // Null when the request has ended already, or the next sweep will end it.
+  const Command* MarkSent(uint64_t id, env::Instant now) {
     Slot* const slot = Find(id);
-    if (slot == nullptr || slot->deadline <= now) return false;
+    if (slot == nullptr || slot->deadline <= now) return nullptr;
     slot->sent = true;
-    return true;
+    return &slot->command;
   }
 
   // Null callback when the request has ended already.
-  Callback Take(uint64_t id) {
+  Ended Take(uint64_t id) {
     Slot* const slot = Find(id);
-    return slot == nullptr ? Callback() : Free(slot).callback;
+    return slot == nullptr ? Ended() : Free(slot);
   }
 
   // Ends those whose deadline is at `now` or before. Returns the soonest of the others' deadlines.
@@ -91,7 +116,7 @@ class BatchClient::Pending {
 
   void Abandon(env::Instant now) {
     for (Slot& slot : slots_) {
-      if (slot.may_abandon || !slot.sent) slot.deadline = now;
+      if (slot.command.may_abandon || !slot.sent) slot.deadline = now;
     }
   }
 
@@ -107,10 +132,10 @@ class BatchClient::Pending {
   struct Slot {
     bool used = false;
     bool sent = false;
-    bool may_abandon = false;
     uint32_t generation = 1;
     env::Instant deadline;
-    Callback callback;
+    Command command;
+    Done callback;
   };
 
   Slot* Find(uint64_t id) {
@@ -125,7 +150,7 @@ class BatchClient::Pending {
     ++slot->generation;
     free_.push_back(static_cast<uint32_t>(slot - slots_.data()));
     --size_;
-    return {std::move(slot->callback), slot->sent};
+    return {std::move(slot->callback), slot->command, slot->sent};
   }
 
   std::vector<Slot> slots_;
@@ -140,7 +165,7 @@ class BatchClient::Delegate final : public StreamDelegate,
       : loop_(loop), channel_(std::move(channel)), options_(options) {}
 
   // OK when the request waits to be sent now; `done` is taken only then.
-  absl::Status Enqueue(Request request, env::Duration timeout, Callback& done, bool may_abandon);
+  absl::Status Enqueue(const Command& command, env::Duration timeout, Done& done);
   void Abandon() {
     const env::Instant now = loop_->clock().Now();
     {
@@ -165,10 +190,10 @@ class BatchClient::Delegate final : public StreamDelegate,
     down_ = absl::OkStatus();
   }
   std::unique_ptr<Message> NewIncoming() const override {
-    return std::make_unique<tikvpb::BatchCommandsResponse>();
+    return std::make_unique<BatchAnswersFrame>();
   }
   std::unique_ptr<Message> NewOutgoing() const override {
-    return std::make_unique<tikvpb::BatchCommandsRequest>();
+    return std::make_unique<BatchCommandsFrame>();
   }
   bool WantsStream() override {
     MutexLock lock(mutex_);
@@ -189,7 +214,6 @@ class BatchClient::Delegate final : public StreamDelegate,
   struct Queued {
     uint64_t id;
     size_t bytes;
-    Request request;
   };
 
   // After a server has refused a stream, requests wait until an empty command is answered:
@@ -199,6 +223,8 @@ class BatchClient::Delegate final : public StreamDelegate,
   //     report. The write would be undetermined.
   enum class Probe { kNotNeeded, kNeeded, kSent };
 
+  // Adds the ids of as many requests as fit a message, and puts their commands into `sending_`.
+  void TakeQueued(BatchCommandsFrame& frame);
   // Ends all requests, and refuses further ones with `not_sent`.
   void Fail(const absl::Status& not_sent, const absl::Status& sent);
   // Sweeps at `at`, which is sweep_at_ until a sooner one is scheduled.
@@ -209,7 +235,9 @@ class BatchClient::Delegate final : public StreamDelegate,
   const std::shared_ptr<Channel> channel_;
   const BatchClientOptions options_;
   // Loop thread only: reused between messages.
-  std::vector<std::pair<Callback, Response*>> answers_;
+  std::vector<std::pair<Pending::Ended, const std::string*>> answers_;
+  std::vector<Command> sending_;
+  FrameWriter writer_;
   // Loop thread only: the stream has not been up since it last broke, and the number of attempts.
   bool has_failed_ = false;
   uint64_t attempts_ = 0;
@@ -227,9 +255,9 @@ class BatchClient::Delegate final : public StreamDelegate,
   Probe probe_ ABSL_GUARDED_BY(mutex_) = Probe::kNotNeeded;
 };
 
-absl::Status BatchClient::Delegate::Enqueue(Request request, env::Duration timeout, Callback& done,
-                                            bool may_abandon) {
-  const size_t bytes = request.ByteSizeLong();
+absl::Status BatchClient::Delegate::Enqueue(const Command& command, env::Duration timeout,
+                                            Done& done) {
+  const size_t bytes = command.request->ByteSizeLong();
   const env::Instant deadline = loop_->clock().Now() + timeout;
   bool is_soonest = false;
   {
@@ -242,8 +270,7 @@ absl::Status BatchClient::Delegate::Enqueue(Request request, env::Duration timeo
                       pending_.size(), queued_bytes_, channel_->address(), options_.max_pending,
                       options_.max_queued_bytes)));
     }
-    const uint64_t id = pending_.Add(deadline, std::move(done), may_abandon);
-    queue_.push_back({id, bytes, std::move(request)});
+    queue_.push_back({pending_.Add(deadline, command, std::move(done)), bytes});
     queued_bytes_ += bytes;
     is_soonest = deadline < sweep_at_;
     if (is_soonest) sweep_at_ = deadline;
@@ -268,53 +295,59 @@ void BatchClient::Delegate::Connect(ConnectDone done) {
 }
 
 bool BatchClient::Delegate::FillNext(Message* message) {
-  auto* batch = static_cast<tikvpb::BatchCommandsRequest*>(message);
+  auto& frame = static_cast<BatchCommandsFrame&>(*message);
+  writer_.Begin(frame);
+  TakeQueued(frame);
+  // Only this thread ends requests, so they are still there.
+  for (const Command& command : sending_)
+    writer_.Add(command.field, *command.request, *frame.mutable_requests());
+  sending_.clear();
+  return frame.requests_size() > 0;
+}
+
+void BatchClient::Delegate::TakeQueued(BatchCommandsFrame& frame) {
   size_t bytes = 0;
   size_t gets = 0;
   const env::Instant now = loop_->clock().Now();
   MutexLock lock(mutex_);
   if (probe_ == Probe::kNeeded) {
     probe_ = Probe::kSent;
-    batch->add_requests()->mutable_empty();
-    batch->add_request_ids(kProbeId);
+    sending_.push_back({Request::kEmpty, &tikvpb::BatchCommandsEmptyRequest::default_instance()});
+    frame.add_request_ids(kProbeId);
   }
   while (probe_ == Probe::kNotNeeded && !queue_.empty() &&
-         static_cast<size_t>(batch->requests_size()) < options_.max_batch_requests &&
-         bytes < options_.max_batch_bytes && gets < kMaxGets) {
-    Queued& next = queue_.front();
-    queued_bytes_ -= next.bytes;
-    if (pending_.MarkSent(next.id, now)) {
-      bytes += next.bytes;
-      if (next.request.has_rawget() || next.request.has_get()) ++gets;
-      *batch->add_requests() = std::move(next.request);
-      batch->add_request_ids(next.id);
-    }
+         sending_.size() < options_.max_batch_requests && bytes < options_.max_batch_bytes &&
+         gets < kMaxGets) {
+    const Queued next = queue_.front();
     queue_.pop_front();
+    queued_bytes_ -= next.bytes;
+    const Command* const command = pending_.MarkSent(next.id, now);
+    if (command == nullptr) continue;
+    bytes += next.bytes;
+    if (command->field == Request::kRawGet || command->field == Request::kGet) ++gets;
+    sending_.push_back(*command);
+    frame.add_request_ids(next.id);
   }
-  return batch->requests_size() > 0;
 }
 
 void BatchClient::Delegate::OnIncoming(Message* message) {
-  auto* batch = static_cast<tikvpb::BatchCommandsResponse*>(message);
-  const int count = std::min(batch->responses_size(), batch->request_ids_size());
+  auto& frame = static_cast<BatchAnswersFrame&>(*message);
+  const int count = std::min(frame.responses_size(), frame.request_ids_size());
   {
     MutexLock lock(mutex_);
     probe_ = Probe::kNotNeeded;
     for (int i = 0; i < count; ++i) {
-      Callback callback = pending_.Take(batch->request_ids(i));
-      if (callback) answers_.emplace_back(std::move(callback), batch->mutable_responses(i));
+      Pending::Ended request = pending_.Take(frame.request_ids(i));
+      if (request.callback) answers_.emplace_back(std::move(request), &frame.responses(i));
     }
   }
   const env::WakeGate::Hold hold(options_.gates == nullptr ? nullptr : &options_.gates->responses);
-  for (auto& [callback, response] : answers_) {
-    if (response->cmd_case() == Response::CMD_NOT_SET) {
-      std::move(callback)(absl::UnimplementedError(
-          ToAbsl(fmt::format("{} does not support the command", channel_->address()))));
-    } else {
-      std::move(callback)(std::move(*response));
-    }
-  }
+  for (auto& [request, answer] : answers_)
+    std::move(request.callback)(ParseAnswer(*answer, request.command, channel_->address()));
   answers_.clear();
+  size_t kept_bytes = 0;
+  for (const std::string& answer : frame.responses()) kept_bytes += answer.capacity();
+  if (kept_bytes > kKeptFrameBytes) frame = BatchAnswersFrame();
 }
 
 void BatchClient::Delegate::OnDown(const absl::Status& status, bool /*was_up*/) {
@@ -416,8 +449,18 @@ BatchClient::~BatchClient() {
   stream_->Stop();
 }
 
-void BatchClient::Send(Request request, env::Duration timeout, Callback done, bool may_abandon) {
-  absl::Status status = delegate_->Enqueue(std::move(request), timeout, done, may_abandon);
+void BatchClient::Send(Request request, env::Duration timeout, Callback done) {
+  auto messages = std::make_unique<std::pair<Request, Response>>(std::move(request), Response());
+  const Command command{FrameWriter::kWhole, &messages->first, &messages->second};
+  Send(command, timeout,
+       [messages = std::move(messages), done = std::move(done)](absl::Status status) mutable {
+         if (!status.ok()) return std::move(done)(std::move(status));
+         std::move(done)(std::move(messages->second));
+       });
+}
+
+void BatchClient::Send(const Command& command, env::Duration timeout, Done done) {
+  absl::Status status = delegate_->Enqueue(command, timeout, done);
   if (!status.ok()) {
     std::move(done)(std::move(status));
     return;

@@ -22,6 +22,7 @@
 #include "common/env/wake_gate.h"
 #include "common/rpc/backoff.h"
 #include "common/rpc/channel.h"
+#include "common/rpc/done.h"
 #include "common/rpc/event_loop.h"
 #include "common/rpc/reconnecting_stream.h"
 #include "tikv/tikvpb.pb.h"
@@ -54,10 +55,20 @@ class BatchClient {
   BatchClient(const BatchClient&) = delete;
   BatchClient& operator=(const BatchClient&) = delete;
 
+  // A request, the place for its response, and their field in Request and in Response.
+  struct Command {
+    int field = 0;
+    const google::protobuf::Message* request = nullptr;
+    google::protobuf::Message* response = nullptr;
+    bool may_abandon = false;
+  };
+
   // Calls `done` exactly once: on the loop thread, or before Send returns when the request is
   // refused at once. A deadline that passes is noticed within 20 ms.
-  // REQUIRES: the loop has not stopped.
-  void Send(Request request, env::Duration timeout, Callback done, bool may_abandon = false);
+  // REQUIRES: the loop has not stopped. Both messages live, unchanged, until `done` is called.
+  void Send(const Command& command, env::Duration timeout, Done done);
+  // The same with messages that it owns.
+  void Send(Request request, env::Duration timeout, Callback done);
   // Lets the time run out for the requests that are not sent yet, or that `may_abandon`.
   void Abandon();
 

@@ -119,7 +119,7 @@ class TypedStreamHandler : public StreamHandler {
 };
 
 // Called on the loop thread for each stream that a client opens. The control may be kept as long as
-// the handler lives.
+// the handler lives. Each loop of a server has its own copy of the function.
 using StreamAcceptor =
     std::function<std::shared_ptr<StreamHandler>(std::shared_ptr<StreamControl> control)>;
 

@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/container/inlined_vector.h"
 #include "common/base/check.h"
+#include "common/base/prefetch.h"
 
 namespace flotilla::store {
 namespace {
@@ -41,6 +43,27 @@ RegionViewPtr RegionIndex::Find(RegionId region_id) const {
   MutexLock lock(stripes_[region_id.value() % stripes_.size()].mutex);
   const auto it = by_id_.find(region_id);
   return it == by_id_.end() ? nullptr : it->second;
+}
+
+// Each pass follows one more pointer.
+void RegionIndex::Prefetch(std::span<const RegionId> regions) const {
+  constexpr size_t kLineBytes = 64;
+  if (regions.empty()) return;
+  absl::InlinedVector<const RegionView*, 32> views;
+  MutexLock lock(stripes_[regions.front().value() % stripes_.size()].mutex);
+  for (const RegionId region_id : regions) by_id_.prefetch(region_id);
+  for (const RegionId region_id : regions) {
+    const auto it = by_id_.find(region_id);
+    if (it == by_id_.end()) continue;
+    const RegionView* const view = views.emplace_back(it->second.get());
+    flotilla::Prefetch(&view->region, 3 * kLineBytes);
+    flotilla::Prefetch(&view->self, sizeof(view->self) + sizeof(view->peer));
+  }
+  for (const RegionView* view : views) {
+    flotilla::Prefetch(view->region.range().start.data());
+    flotilla::Prefetch(view->region.range().end.data());
+    flotilla::Prefetch(view->peer.get(), 4 * kLineBytes);
+  }
 }
 
 RegionViewPtr RegionIndex::FindByKey(std::string_view engine_key) const {

@@ -13,6 +13,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -40,6 +41,8 @@ class RegionIndex {
  public:
   // Null when this store has no such region.
   RegionViewPtr Find(RegionId region_id) const;
+  // Loads what requests for these regions will read into the CPU's cache, all at once.
+  void Prefetch(std::span<const RegionId> regions) const;
   // The region that holds an engine key; null when none does.
   RegionViewPtr FindByKey(std::string_view engine_key) const;
   // Regions that overlap `range`, in key order, at most `limit` of them.

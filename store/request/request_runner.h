@@ -198,11 +198,17 @@ void RequestRunner::ProposeAsItIs(const kvrpcpb::Context& context, const RegionV
                  std::move(done));
   Call& call = done.call();
   proposal.epoch_version = view.region.version();
-  proposal.callback = [response, finish,
-                       done = std::move(done)](absl::StatusOr<multiraft::Applied> applied) mutable {
-    if (applied.ok()) finish(*applied);
-    Reply(applied.status(), response, std::move(done));
+  // Unlike a lambda, this fits into the callback without an allocation if `finish` has no state.
+  struct Answer {
+    void operator()(const absl::StatusOr<multiraft::Applied>& applied) {
+      if (applied.ok()) finish(*applied);
+      Reply(applied.status(), response, std::move(done));
+    }
+    Response* response;
+    Responder done;
+    [[no_unique_address]] Finish finish;
   };
+  proposal.callback = Answer{response, std::move(done), finish};
   if (store_.history->Takes(context, view, proposal, call)) return;
   store_.writes->Propose(region_id, std::move(proposal), &call.ticket);
 }

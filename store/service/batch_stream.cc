@@ -1,7 +1,5 @@
 #include "store/service/batch_stream.h"
 
-#include <google/protobuf/arena.h>
-
 #include <algorithm>
 #include <array>
 #include <optional>
@@ -31,15 +29,13 @@ constexpr int kManyRequests = 8192;
 constexpr size_t kLargeShare = 24 << 20;
 // Raft workers are woken after so many requests of a message at the latest.
 constexpr int kMaxHeldRequests = 128;
+// The regions of so many requests are loaded into the CPU's cache together.
+constexpr int kPrefetched = 16;
 // Interval at which a stream's client gets the store's health.
 constexpr env::Duration kFeedbackInterval = std::chrono::seconds(1);
 // This many answers of one region are worth a message of their own: the client can then work
 // while the store does. A client of many regions has other stores' answers to work on.
 constexpr size_t kEnoughAnswers = 64;
-// It holds the objects of a get or a put, and leaves an item within the allocator's small sizes.
-constexpr size_t kArenaBytes = 680;
-// Larger requests get no arena, because one does not reuse the space of arrays that have grown.
-constexpr size_t kMaxBytesForArena = 2048;
 
 absl::Status Unparsable() {
   return absl::InvalidArgumentError("a request of the batch cannot be parsed");
@@ -48,21 +44,15 @@ absl::Status Unparsable() {
 }  // namespace
 
 struct BatchStream::Commands {
-  struct Command {
-    const Method* method = nullptr;
-    const google::protobuf::FieldDescriptor* answer = nullptr;
-  };
-
-  Command Find(int field) const {
+  const Method* Find(int field) const {
     const auto index = static_cast<size_t>(field);
-    return index < by_field.size() ? by_field[index] : Command();
+    return index < by_field.size() ? by_field[index] : nullptr;
   }
 
-  std::vector<Command> by_field;
+  std::vector<const Method*> by_field;
   rpc::RegionErrorCounters region_errors;
 };
 
-// Without a method, its response is a whole BatchCommandsResponse::Response.
 struct BatchStream::Item final : Call {
   explicit Item(BatchStream* of) : stream(of) {}
   void Finish(std::unique_ptr<Call> self, absl::Status status) override {
@@ -74,18 +64,14 @@ struct BatchStream::Item final : Call {
   BatchStream* const stream;
   // It is set while a handler has the item.
   std::shared_ptr<BatchStream> keeps_stream;
-  // Null for a request in the arena.
-  std::unique_ptr<Message> own_request;
-  std::unique_ptr<Message> own_response;
-  const google::protobuf::FieldDescriptor* answer = nullptr;
+  std::unique_ptr<MessagePool::Messages> messages;
+  // The response of an item without a method.
+  std::unique_ptr<BatchCommandsResponse::Response> whole;
+  int field = rpc::FrameWriter::kWhole;
   uint64_t id = 0;
   // These two count as in flight.
   size_t request_bytes = 0;
   size_t answer_bytes = 0;
-  // Answers come in any order, when their requests have left the CPU's cache. A request of separate
-  // objects would then cost a miss for each, and another when the allocator reuses it.
-  alignas(8) std::array<char, kArenaBytes> block;
-  google::protobuf::Arena arena{block.data(), block.size()};
 };
 
 rpc::StreamAcceptor BatchStream::AcceptorFor(Entrance* entrance) {
@@ -102,19 +88,24 @@ rpc::StreamAcceptor BatchStream::AcceptorFor(Entrance* entrance) {
           << facts.rpc.name;
       const auto field = static_cast<size_t>(answers.field(i)->number());
       commands->by_field.resize(std::max(commands->by_field.size(), field + 1));
-      commands->by_field[field] = {method.get(), answers.field(i)};
+      commands->by_field[field] = method.get();
     }
   }
-  return [entrance, commands](std::shared_ptr<rpc::StreamControl> control) {
-    return std::make_shared<BatchStream>(entrance, commands, std::move(control));
+  // Each loop makes a pool in its copy of the function.
+  return [entrance, commands, pool = std::shared_ptr<MessagePool>()](
+             std::shared_ptr<rpc::StreamControl> control) mutable {
+    if (pool == nullptr) pool = std::make_shared<MessagePool>();
+    return std::make_shared<BatchStream>(entrance, commands, pool, std::move(control));
   };
 }
 
 BatchStream::BatchStream(Entrance* entrance, std::shared_ptr<Commands> commands,
+                         std::shared_ptr<MessagePool> pool,
                          std::shared_ptr<rpc::StreamControl> control)
     : entrance_(entrance),
       in_flight_(entrance->parts().in_flight),
       commands_(std::move(commands)),
+      pool_(std::move(pool)),
       address_(rpc::AddressIn(control->peer())),
       control_(std::move(control)) {}
 
@@ -190,6 +181,7 @@ void BatchStream::Handle(Frame* message, int from, int end, const absl::Status& 
   for (int first = from; first < end; first += kMaxHeldRequests) {
     std::optional<env::WakeGate::Hold> hold;
     for (int i = first; i < std::min(end, first + kMaxHeldRequests); ++i) {
+      if ((i - from) % kPrefetched == 0) PrefetchRegions(*message, i, end);
       std::string& unparsed = *message->mutable_requests(i);
       auto item = std::make_unique<Item>(this);
       item->id = message->request_ids(i);
@@ -214,16 +206,31 @@ void BatchStream::Handle(Frame* message, int from, int end, const absl::Status& 
   MaybeAwaitTurn();
 }
 
+void BatchStream::PrefetchRegions(const Frame& message, int from, int end) const {
+  const RegionIndex* const index = entrance_->parts().regions;
+  // A region that has had several requests in a row is likely to have the next ones too.
+  if (index == nullptr || last_.requests > 2) return;
+  std::array<RegionId, kPrefetched> regions;
+  const auto count = static_cast<size_t>(std::min(end - from, kPrefetched));
+  for (size_t i = 0; i < count; ++i) {
+    const rpc::UnparsedCommand command(message.requests(from + static_cast<int>(i)));
+    regions[i] = RegionId(command.RegionId());
+  }
+  index->Prefetch(std::span(regions).first(count));
+}
+
 absl::Status BatchStream::Prepare(std::string_view unparsed, const absl::Status& refusal,
                                   Item& item) {
-  const UnparsedCommand command(unparsed);
-  const auto [method, answer] = commands_->Find(command.field);
+  const rpc::UnparsedCommand command(unparsed);
+  const Method* const method = commands_->Find(command.field);
   if (method == nullptr || !command.is_alone) [[unlikely]]
     return PrepareOther(unparsed, refusal, item);
   const Method::Facts& facts = method->facts();
   item.method = method;
-  item.answer = answer;
-  item.own_response.reset(item.response = facts.response->New());
+  item.field = command.field;
+  item.messages = pool_->Take(static_cast<size_t>(command.field), *facts.request, *facts.response,
+                              unparsed.size());
+  item.response = item.messages->response.get();
   absl::Status status = facts.is_limited ? refusal : absl::OkStatus();
   if (!status.ok() && facts.work == WorkClass::kUrgent && in_flight_->HasReserve())
     status = absl::OkStatus();
@@ -246,11 +253,7 @@ absl::Status BatchStream::Prepare(std::string_view unparsed, const absl::Status&
     request_bytes_ += cost;
     in_flight_->Grow(0, cost);
   }
-  if (unparsed.size() <= kMaxBytesForArena) {
-    item.request = facts.request->New(&item.arena);
-  } else {
-    item.own_request.reset(item.request = facts.request->New());
-  }
+  item.request = item.messages->request;
   if (!item.request->ParseFromArray(command.body.data(), static_cast<int>(command.body.size()))) {
     item.method = nullptr;
     return Unparsable();
@@ -270,14 +273,14 @@ absl::Status BatchStream::PrepareOther(std::string_view unparsed, const absl::St
   }
   if (!request.ParseFromArray(unparsed.data(), static_cast<int>(unparsed.size())))
     return Unparsable();
-  if (commands_->Find(request.cmd_case()).method != nullptr) {
+  if (commands_->Find(request.cmd_case()) != nullptr) {
     request.GetReflection()->MutableUnknownFields(&request)->Clear();
     return Prepare(request.SerializeAsString(), refusal, item);
   }
-  auto response = std::make_unique<BatchCommandsResponse::Response>();
-  request.has_empty() ? response->mutable_empty()->set_test_id(request.empty().test_id())
-                      : RefuseUndeclared(request, response.get());
-  item.own_response = std::move(response);
+  item.whole = std::make_unique<BatchCommandsResponse::Response>();
+  item.response = item.whole.get();
+  request.has_empty() ? item.whole->mutable_empty()->set_test_id(request.empty().test_id())
+                      : RefuseUndeclared(request, item.whole.get());
   return absl::OkStatus();
 }
 
@@ -315,7 +318,7 @@ void BatchStream::Finish(ItemPtr item, const absl::Status& status) {
     return;
   }
   if (item->request != nullptr) entrance_->OnAnswered(*item);
-  item->answer_bytes = item->own_response->ByteSizeLong();
+  item->answer_bytes = item->response->ByteSizeLong();
   if (item->answer_bytes > 0) {
     answer_bytes_ += item->answer_bytes;
     in_flight_->AddAnswer(item->answer_bytes);
@@ -336,7 +339,8 @@ bool BatchStream::HasFullMessage() {
   return answers_.size() >= kEnoughAnswers;
 }
 
-bool BatchStream::Fill(BatchCommandsResponse* message) {
+bool BatchStream::Fill(Answers* message) {
+  writer_.Begin(*message);
   if (large_ != nullptr) HandleLarge();
   if (filled_ == filling_.size()) {
     filling_.clear();
@@ -361,12 +365,12 @@ bool BatchStream::Fill(BatchCommandsResponse* message) {
   return true;
 }
 
-void BatchStream::AddAnswer(Item& item, env::Instant now, BatchCommandsResponse* message) {
+void BatchStream::AddAnswer(Item& item, env::Instant now, Answers* message) {
   using Response = BatchCommandsResponse::Response;
   message->add_request_ids(item.id);
-  Response* const response = message->add_responses();
+  writer_.Add(item.field, *item.response, *message->mutable_responses());
   if (item.method == nullptr) [[unlikely]]
-    return response->Swap(static_cast<Response*>(item.own_response.get()));
+    return;
   // A command has the same metrics as the unary call, which the server counts.
   const rpc::MethodMetrics& metrics = item.method->facts().metrics;
   metrics.requests.Increment();
@@ -374,15 +378,16 @@ void BatchStream::AddAnswer(Item& item, env::Instant now, BatchCommandsResponse*
                   env::Seconds(now - item.charge.came));
   if (const errorpb::Error* error = item.method->RegionErrorIn(*item.response))
     commands_->region_errors.Count(*error);
-  Response::GetReflection()->SetAllocatedMessage(response, item.own_response.release(),
-                                                 item.answer);
+  if (item.field == Response::kGetHealthFeedback) [[unlikely]] {
+    *message->mutable_health_feedback() =
+        static_cast<const kvrpcpb::GetHealthFeedbackResponse&>(*item.response).health_feedback();
+  }
+  const bool is_plain = item.field == Response::kRawGet || item.field == Response::kRawPut;
+  pool_->Return(static_cast<size_t>(item.field), std::move(item.messages),
+                item.request_bytes + item.answer_bytes, is_plain);
 }
 
-void BatchStream::AttachFeedback(env::Instant now, BatchCommandsResponse* message) {
-  for (const BatchCommandsResponse::Response& response : message->responses()) {
-    if (!response.has_gethealthfeedback()) continue;
-    *message->mutable_health_feedback() = response.gethealthfeedback().health_feedback();
-  }
+void BatchStream::AttachFeedback(env::Instant now, Answers* message) {
   if (!message->has_health_feedback()) {
     if (now < next_feedback_) return;
     *message->mutable_health_feedback() = entrance_->parts().health();

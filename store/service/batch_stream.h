@@ -16,42 +16,32 @@
 #include <vector>
 
 #include "common/base/mutex.h"
+#include "common/rpc/batch_command.h"
 #include "flotilla/batch_frame.pb.h"
 #include "store/service/entrance.h"
+#include "store/service/message_pool.h"
 #include "tikv/tikvpb.pb.h"
 
 namespace flotilla::store {
 
-// What the first bytes of a tikvpb.BatchCommandsRequest.Request show.
-struct UnparsedCommand {
-  explicit UnparsedCommand(std::string_view request);
-  // How long its client waits, by its context; 0: not specified.
-  uint64_t MaxExecutionMs() const;
-
-  // The number of the first field, if that is a whole message; otherwise 0.
-  int field = 0;
-  std::string_view body;
-  // No further field follows.
-  bool is_alone = false;
-};
-
 class BatchStream final
-    : public rpc::TypedStreamHandler<batch::v1::BatchCommandsFrame, tikvpb::BatchCommandsResponse>,
+    : public rpc::TypedStreamHandler<batch::v1::BatchCommandsFrame, batch::v1::BatchAnswersFrame>,
       public std::enable_shared_from_this<BatchStream> {
  public:
   using Frame = batch::v1::BatchCommandsFrame;
+  using Answers = batch::v1::BatchAnswersFrame;
   // What all streams of a store share.
   struct Commands;
 
   // The streams serve those methods of `entrance` whose messages the protocol has in its batches.
   static rpc::StreamAcceptor AcceptorFor(Entrance* entrance);
   BatchStream(Entrance* entrance, std::shared_ptr<Commands> commands,
-              std::shared_ptr<rpc::StreamControl> control);
+              std::shared_ptr<MessagePool> pool, std::shared_ptr<rpc::StreamControl> control);
   // Releases what was still in flight on a broken stream.
   ~BatchStream() override;
 
   void OnMessage(Frame* message) override;
-  bool Fill(tikvpb::BatchCommandsResponse* message) override;
+  bool Fill(Answers* message) override;
   bool HasFullMessage() override;
   bool ReadyToRead() override;
   bool HasOutstanding() override { return outstanding_ != 0 || large_ != nullptr; }
@@ -67,6 +57,7 @@ class BatchStream final
   // Handles the requests [from, end) of a message, which are in flight. `refusal` says that too
   // much was in flight before.
   void Handle(Frame* message, int from, int end, const absl::Status& refusal);
+  void PrefetchRegions(const Frame& message, int from, int end) const;
   // Gives the item its method and messages. Returns the reason if it is not to be executed.
   absl::Status Prepare(std::string_view unparsed, const absl::Status& refusal, Item& item);
   // Likewise for a request that is anything but one known command.
@@ -74,9 +65,9 @@ class BatchStream final
   void Start(ItemPtr item, const absl::Status& refusal);
   void MaybeAwaitTurn();
   void Finish(ItemPtr item, const absl::Status& status);
-  void AddAnswer(Item& item, env::Instant now, tikvpb::BatchCommandsResponse* message);
+  void AddAnswer(Item& item, env::Instant now, Answers* message);
   // Sends the client the store's health: on request, and at intervals.
-  void AttachFeedback(env::Instant now, tikvpb::BatchCommandsResponse* message);
+  void AttachFeedback(env::Instant now, Answers* message);
   void Shrink(size_t requests, size_t bytes, size_t answer_bytes = 0);
   // Null once the stream is closed.
   std::shared_ptr<rpc::StreamControl> Control();
@@ -84,6 +75,7 @@ class BatchStream final
   Entrance* const entrance_;
   rpc::InFlight* const in_flight_;
   const std::shared_ptr<Commands> commands_;
+  const std::shared_ptr<MessagePool> pool_;
   const std::string address_;
   // What this stream has of `in_flight_`, until the answers are sent.
   size_t outstanding_ = 0;
@@ -96,6 +88,7 @@ class BatchStream final
   // Answers that were taken and did not fit the last message.
   std::vector<ItemPtr> filling_;
   size_t filled_ = 0;
+  rpc::FrameWriter writer_;
   // Requests that wait for their turn on the loop.
   std::deque<ItemPtr> backlog_;
   bool awaits_turn_ = false;

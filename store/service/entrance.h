@@ -18,6 +18,7 @@
 namespace flotilla::store {
 
 class AuditGate;
+class RegionIndex;
 class UserGuard;
 
 class Entrance {
@@ -40,6 +41,8 @@ class Entrance {
     env::Duration slow_after = {};
     // Null: destructive requests are audited like all others, after their answer.
     AuditGate* audit = nullptr;
+    // It may be null.
+    const RegionIndex* regions = nullptr;
   };
 
   explicit Entrance(Parts parts);

@@ -91,7 +91,7 @@ void CallBatch(DirectTxns& store, std::string_view wire, bool as_is) {
   stream->OnIncoming(&frame);
   store.Drain();
   int answered = 0;
-  for (tikvpb::BatchCommandsResponse response; stream->FillNext(&response); response.Clear()) {
+  for (batch::v1::BatchAnswersFrame response; stream->FillNext(&response); response.Clear()) {
     CHECK_EQ(response.responses_size(), response.request_ids_size());
     answered += response.responses_size();
   }

@@ -199,7 +199,8 @@ TEST_P(GrpcStoreRpcTest, GetsGoTheWayThatWasChosen) {
   const auto store = connector_->Connect(server_.address());
   kvrpcpb::RawGetResponse response;
   Box<bool> done;
-  store->Call(methods::kRawGet, Get("k"), &response, Soon(),
+  const kvrpcpb::RawGetRequest request = Get("k");
+  store->Call(methods::kRawGet, request, &response, Soon(),
               [done](absl::Status status) { done.Set(status.ok()); });
   ASSERT_TRUE(done.WaitUntil([](bool value) { return value; }));
   EXPECT_EQ(response.value(), GetParam() == Transport::kBatch ? "batch k" : "unary k");

@@ -113,13 +113,14 @@ bool StreamEnd::PumpOut() {
     if (outgoing_ == nullptr) outgoing_ = handler_->NewOutgoing();
     if (!handler_->FillNext(outgoing_.get())) return true;
     ++on_the_way_;
-    if (stands_still_) {
-      outgoing_ = nullptr;
-      continue;
-    }
-    loop_->fabric()->TellTap(loop_->endpoint(), other_process_, *outgoing_);
-    const size_t bytes = loop_->fabric()->BytesOf(*outgoing_);
-    SendToOther([message = std::move(outgoing_)](
+    // As with gRPC, the handler gets the same message again.
+    std::unique_ptr<Message> sent(outgoing_->New());
+    sent->CopyFrom(*outgoing_);
+    outgoing_->Clear();
+    if (stands_still_) continue;
+    loop_->fabric()->TellTap(loop_->endpoint(), other_process_, *sent);
+    const size_t bytes = loop_->fabric()->BytesOf(*sent);
+    SendToOther([message = std::move(sent)](
                     StreamEnd& other) mutable { other.OnArrived(std::move(message)); },
                 bytes);
   }

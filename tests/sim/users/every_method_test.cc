@@ -244,9 +244,11 @@ TEST_F(EveryMethodTest, AStoreChecksEachKeyOfEachCommandInABatch) {
       frame.add_requests(command.SerializeAsString());
       frame.add_request_ids(1);
       stream->OnIncoming(&frame);
-      tikvpb::BatchCommandsResponse response;
+      batch::v1::BatchAnswersFrame answers;
       EXPECT_TRUE(
-          RunUntil([&] { return response.responses_size() > 0 || stream->FillNext(&response); }));
+          RunUntil([&] { return answers.responses_size() > 0 || stream->FillNext(&answers); }));
+      tikvpb::BatchCommandsResponse response;
+      EXPECT_TRUE(response.ParseFromString(answers.SerializeAsString()));
       return response.ShortDebugString();
     });
   }

@@ -1,12 +1,15 @@
-// What the store reads of a request without parsing it. entrance_test.cc has whole streams.
+// Commands as bytes. batch_client_test.cc and entrance_test.cc have whole streams.
+#include "common/rpc/batch_command.h"
+
 #include <gtest/gtest.h>
 
 #include <string>
 #include <string_view>
 
-#include "store/service/batch_stream.h"
+#include "flotilla/batch_frame.pb.h"
+#include "tikv/tikvpb.pb.h"
 
-namespace flotilla::store {
+namespace flotilla::rpc {
 namespace {
 
 TEST(UnparsedRequestTest, ACommandIsToldByItsFirstByte) {
@@ -38,11 +41,43 @@ TEST(UnparsedRequestTest, HowLongAClientWaitsIsFoundInItsContext) {
   context->set_max_execution_duration_ms(20'000);
   const std::string whole = request.SerializeAsString();
   EXPECT_EQ(UnparsedCommand(whole).MaxExecutionMs(), 20'000u);
+  EXPECT_EQ(UnparsedCommand(whole).RegionId(), 3u);
   for (size_t i = 0; i < whole.size(); ++i) {
     const uint64_t found = UnparsedCommand(whole.substr(0, i)).MaxExecutionMs();
     EXPECT_LE(found, 20'000u) << i;
   }
 }
 
+TEST(FrameWriterTest, AFrameIsTheProtocolsMessageOnTheWire) {
+  tikvpb::BatchCommandsRequest wanted;
+  wanted.add_requests()->mutable_rawput()->set_value(std::string(300, 'v'));
+  wanted.add_requests()->mutable_empty();
+  wanted.add_requests()->mutable_get()->set_key("k");
+  const std::string wire = wanted.SerializeAsString();
+  batch::v1::BatchCommandsFrame frame;
+  FrameWriter writer;
+  using Request = tikvpb::BatchCommandsRequest::Request;
+  writer.Add(Request::kRawPut, wanted.requests(0).rawput(), *frame.mutable_requests());
+  writer.Add(Request::kEmpty, wanted.requests(1).empty(), *frame.mutable_requests());
+  writer.Add(FrameWriter::kWhole, wanted.requests(2), *frame.mutable_requests());
+  EXPECT_EQ(frame.SerializeAsString(), wire);
+}
+
+TEST(FrameWriterTest, AFrameKeepsLittleHoweverItsCommandsVary) {
+  kvrpcpb::RawPutRequest small;
+  kvrpcpb::RawPutRequest large;
+  large.set_value(std::string(kKeptFrameBytes / 3, 'v'));
+  ASSERT_LT(small.ByteSizeLong(), large.ByteSizeLong());
+  batch::v1::BatchCommandsFrame frame;
+  FrameWriter writer;
+  for (int place = 100; place > 0; --place) {
+    writer.Begin(frame);
+    EXPECT_LT(frame.SpaceUsedLong(), kKeptFrameBytes + 10'000);
+    for (int i = 1; i <= place; ++i)
+      writer.Add(1, i == place ? large : small, *frame.mutable_requests());
+    frame.Clear();
+  }
+}
+
 }  // namespace
-}  // namespace flotilla::store
+}  // namespace flotilla::rpc
