@@ -3,7 +3,6 @@
 #include <iterator>
 #include <utility>
 
-#include "common/base/bytes.h"
 #include "common/base/check.h"
 
 namespace flotilla::client {
@@ -69,14 +68,15 @@ RegionRef RegionCache::Revived(RegionRef region) const {
 }
 
 RegionRef RegionCache::Known(std::string_view key) const {
-  auto next = by_start_.upper_bound(ToAbsl(key));
+  auto next = by_start_.upper_bound(key);
   if (next == by_start_.begin()) return nullptr;
   const RegionRef& region = std::prev(next)->second;
-  return region->range().Contains(key) ? region : nullptr;
+  const std::string& end = region->range().end;
+  return end.empty() || key < end ? region : nullptr;
 }
 
 RegionRef RegionCache::KnownBefore(std::string_view key) const {
-  auto next = key.empty() ? by_start_.end() : by_start_.lower_bound(ToAbsl(key));
+  auto next = key.empty() ? by_start_.end() : by_start_.lower_bound(key);
   if (next == by_start_.begin()) return nullptr;
   const RegionRef& region = std::prev(next)->second;
   const std::string& end = region->range().end;
@@ -124,7 +124,7 @@ RegionRef RegionCache::Insert(RegionRoute route) {
   }
   EraseOverlapping(region->range());
   by_id_[region->id()] = region;
-  by_start_[region->range().start] = region;
+  by_start_.emplace(Start(region->range().start), region);
   if (by_start_.size() > options_.max_regions) EvictNear(region->range().start);
   return region;
 }

@@ -18,10 +18,10 @@
 #include <memory>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "absl/container/btree_map.h"
 #include "absl/container/flat_hash_map.h"
+#include "absl/container/inlined_vector.h"
 #include "common/base/ids.h"
 #include "common/base/key_range.h"
 #include "common/base/mutex.h"
@@ -59,7 +59,7 @@ struct RegionRoute {
   RegionEpoch epoch;
   // Encoded when it comes from PD or a store, decoded in the region cache.
   KeyRange range;
-  std::vector<PeerRoute> peers;
+  absl::InlinedVector<PeerRoute, 3> peers;
   // Zero: unknown.
   PeerId leader;
 
@@ -149,7 +149,18 @@ class RegionCache {
   size_t size() const;
 
  private:
-  using Map = absl::btree_map<std::string, RegionRef>;
+  // Unlike a string it holds a usual key in itself, so a search reads only the nodes of the tree.
+  struct Start {
+    explicit Start(std::string_view key) : bytes(key.begin(), key.end()) {}
+    // NOLINTNEXTLINE(google-explicit-constructor): the tree compares it with other keys.
+    operator std::string_view() const { return {bytes.data(), bytes.size()}; }
+    absl::InlinedVector<char, 32> bytes;
+  };
+  struct Order {
+    using is_transparent = void;
+    bool operator()(std::string_view a, std::string_view b) const { return a < b; }
+  };
+  using Map = absl::btree_map<Start, RegionRef, Order>;
 
   RegionRef Fresh(RegionRef region) const;
   RegionRef Revived(RegionRef region) const;

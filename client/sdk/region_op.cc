@@ -97,8 +97,8 @@ void RegionOp::MaybeTurnToZone() {
   const auto is_near = [&](const PeerRoute& peer) {
     return locator.IsNear(peer.store_id, core_->options().zone, now);
   };
-  const std::vector<PeerRoute>& peers = region_->route().peers;
-  const auto near = std::ranges::find_if(peers, is_near);
+  const auto& peers = region_->route().peers;
+  const auto* const near = std::ranges::find_if(peers, is_near);
   if (near == peers.end() || (is_near(target_) && target_ == region_->target())) return;
   nearby_ = Nearby::kAsked;
   target_ = *near;

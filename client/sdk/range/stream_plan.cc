@@ -66,7 +66,7 @@ std::vector<KeyRange> StreamPlan::Fit(KeyRange& span, const KeyRange& region) {
 PeerRoute StreamPlan::Choose(const CachedRegion& region, StoreId before, bool has_failed) {
   const env::Instant now = core_->clock().Now();
   const PeerRoute leader = region.target();
-  const std::vector<PeerRoute>& peers = region.route().peers;
+  const auto& peers = region.route().peers;
   const size_t first =
       options_.read_from == ReadFrom::kLeader ? 0 : core_->jitter().Pick(peers.size());
   if (before != StoreId()) {
