@@ -86,8 +86,7 @@ class AppliedHistory {
   // Takes a sample if kInterval has gone by since the last one. Intervals that were skipped get the
   // value of the last one.
   void MaybeSample(Index applied, env::Instant now);
-  // These return the index that was applied kRecent or kOld intervals ago, or one interval earlier.
-  Index Recent() const { return samples_[kRecent]; }
+  // These return the index that was applied kOld intervals or one ago, or one interval earlier.
   Index Old() const { return samples_[kOld]; }
   Index Previous() const { return samples_[1]; }
 

@@ -241,7 +241,7 @@ TEST(AppliedHistoryTest, TellsWhatWasAppliedSomeTimeAgo) {
     history.MaybeSample(Index(1000), now + AppliedHistory::kInterval / 2);  // Too early.
     now += AppliedHistory::kInterval;
   }
-  EXPECT_EQ(history.Recent(), Index(199 - AppliedHistory::kRecent));
+  EXPECT_EQ(history.Previous(), Index(198));
   EXPECT_EQ(history.Old(), Index(199 - AppliedHistory::kOld));
 }
 
@@ -250,14 +250,14 @@ TEST(AppliedHistoryTest, APauseCountsAsTheIntervalsThatItLasted) {
   history.MaybeSample(Index(9), env::Instant{});
   history.MaybeSample(Index(12),
                       env::Instant{} + AppliedHistory::kRecent * AppliedHistory::kInterval);
-  EXPECT_EQ(history.Recent(), Index(9));
+  EXPECT_EQ(history.Previous(), Index(9));
   EXPECT_EQ(history.Old(), Index(7));
 }
 
 TEST(AppliedHistoryTest, BeginsWithWhatIsAppliedAtTheStart) {
   AppliedHistory history(Index(7));
   history.MaybeSample(Index(9), env::Instant{});
-  EXPECT_EQ(history.Recent(), Index(7));
+  EXPECT_EQ(history.Previous(), Index(7));
   EXPECT_EQ(history.Old(), Index(7));
 }
 
