@@ -49,8 +49,10 @@ void FrameSender::OnAcknowledged(StoreId by, const net::Run& run) {
   if (run.first + run.count > frame.rows.size()) return;
   // Runs mostly come in order. Otherwise the frame counts as unfinished, which is only slower.
   if (run.first == frame.acknowledged) frame.acknowledged += run.count;
-  for (uint64_t row = run.first; row < run.first + run.count; ++row)
+  for (uint64_t row = run.first; row < run.first + run.count; ++row) {
+    if (row + 1 < frame.rows.size()) peers_->Prefetch(frame.rows[row + 1].region_id);
     peers_->StepAcceptance(frame.rows[row].Acceptance(by, self_));
+  }
 }
 
 void FrameSender::TellCommits(StoreId store, Partner& partner) {

@@ -1,6 +1,7 @@
 #include "common/multiraft/raft_worker.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -46,6 +47,10 @@ bool RaftWorker::RunOnce() {
   }
   if (!env_.IsApplyBusy()) SendDelayedResponses();
   if (!taken_.empty()) env_.metrics->rounds.Increment();
+  for (const PeerMessage& message : taken_) {
+    if (const auto* request = std::get_if<ProposeRequest>(&message))
+      peers_.prefetch(request->region_id);
+  }
   for (PeerMessage& message : taken_) {
     std::visit([this](auto& m) { Handle(m); }, message);
   }
@@ -328,6 +333,7 @@ void RaftWorker::TickInTurn() {
 
 void RaftWorker::Handle(Persisted& message) {
   for (PersistedAppend& append : message.appends) {
+    if (&append != &message.appends.back()) Prefetch(std::next(&append)->region_id);
     if (Peer* peer = Find(append.region_id, append.incarnation)) {
       peer->OnPersisted(std::move(append));
     }
@@ -342,6 +348,7 @@ void RaftWorker::Handle(raftlog::FetchedEntries& message) {
 
 void RaftWorker::Handle(AppliedGroups& message) {
   for (GroupApplied& applied : message.groups) {
+    if (&applied != &message.groups.back()) Prefetch(std::next(&applied)->region_id);
     if (Peer* peer = Find(applied.region_id, applied.incarnation)) {
       peer->OnApplied(std::move(applied));
     } else if (const auto it = stopping_.find(applied.region_id);

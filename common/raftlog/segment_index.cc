@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_format.h"
 #include "common/base/check.h"
+#include "common/base/prefetch.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::raftlog {
@@ -91,6 +92,14 @@ void SegmentIndex::CheckAppends(const LogBatch& batch) const {
   // Track each log through the batch, which may have several changes for one group.
   absl::flat_hash_map<RegionId, Log> logs(batch.changes.size());
   for (const LogChange& change : batch.changes) groups_.prefetch(change.region_id);
+  for (const LogChange& change : batch.changes) {
+    const auto group = groups_.find(change.region_id);
+    if (group == groups_.end()) continue;
+    // Apply will need all of it, and the place after the last.
+    Prefetch(&group->second);
+    const std::vector<EntryPlace>& places = group->second.places;
+    if (!places.empty()) Prefetch(&places.back(), 2 * sizeof(EntryPlace) + 63);
+  }
   for (const LogChange& change : batch.changes) {
     const auto [it, added] = logs.try_emplace(change.region_id);
     Log& log = it->second;

@@ -52,7 +52,11 @@ class RegionStateMachine final : public multiraft::StateMachine {
   // The same: it refuses the keys of deleted keyspaces before they disappear.
   void SetCodec(const KeyCodec* codec) { codec_ = codec; }
 
-  void Prefetch() const override { flotilla::Prefetch(&published_->applied, 192); }
+  void Prefetch() const override {
+    flotilla::Prefetch(&published_->applied, 192);
+    // An optional has its flag at the end.
+    flotilla::Prefetch(reinterpret_cast<const char*>(&region_ + 1) - 1);
+  }
   multiraft::CommandResult Apply(multiraft::ApplyContext& context,
                                  std::string_view command) override;
   bool NeedsIngestion(std::string_view command) const override;
