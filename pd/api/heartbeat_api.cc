@@ -36,6 +36,19 @@ absl::Status CheckReport(const pdpb::RegionHeartbeatRequest& request) {
       absl::StrCat(DescribeRegion(region), " is not led by one of its peers"));
 }
 
+// An unused region may not report again for a long time. The lock keeps what is read here from
+// being saved after a newer report.
+void AddPostponed(const Cluster& cluster, RegionSaves& saves)
+    ABSL_EXCLUSIVE_LOCKS_REQUIRED(saves.mutex) {
+  constexpr size_t kMaxRegions = 1000;
+  if (!saves.waiting.put().empty()) return;
+  for (const RegionPtr& region : cluster.Unsaved(kMaxRegions)) {
+    if (saves.waiting_bytes >= kMaxWaitingSaveBytes) break;
+    saves.waiting_bytes += region->meta.ByteSizeLong();
+    *saves.waiting.add_put() = region->meta;
+  }
+}
+
 void SaveWaitingRegions(MetaStore* store, const std::shared_ptr<LeaderState>& state) {
   meta::v1::Command command;
   {
@@ -54,12 +67,12 @@ void SaveWaitingRegions(MetaStore* store, const std::shared_ptr<LeaderState>& st
       for (const metapb::Region& region : update.put())
         state->cluster.OnRegionSaved(region, std::exchange(deleted, {}));
     } else {
-      // The regions' next heartbeats try again.
+      // The regions' next heartbeats try again, and so does the next save that succeeds.
       state->cluster.OnNotDeleted(deleted);
     }
     {
       MutexLock lock(state->saves.mutex);
-      --state->saves.in_flight;
+      if (--state->saves.in_flight == 0 && result.ok()) AddPostponed(state->cluster, state->saves);
     }
     SaveWaitingRegions(store, state);
   };
@@ -75,8 +88,8 @@ HeartbeatApi::HeartbeatApi(const RequestGuard* guard, MetaStore* store, metrics:
       stale_(metrics->AddCounter(kName, kHelp, {{"result", "stale"}})),
       malformed_(metrics->AddCounter(kName, kHelp, {{"result", "malformed"}})),
       postponed_saves_(metrics->AddCounter("flotilla_pd_region_saves_postponed_total",
-                                           "Changed regions that are stored only with their next "
-                                           "heartbeat, because too many were waiting")) {}
+                                           "Changed regions that are stored later, "
+                                           "because too many were waiting")) {}
 
 void HeartbeatApi::OnOpened(const std::shared_ptr<HeartbeatSink>& sink) {
   const std::shared_ptr<LeaderState> state = guard_->leadership().Current();

@@ -163,6 +163,15 @@ absl::StatusOr<Cluster::RegionUpdate> Cluster::PutRegion(RegionPtr region) {
   return update;
 }
 
+std::vector<RegionPtr> Cluster::Unsaved(size_t limit) const {
+  std::vector<RegionPtr> unsaved;
+  MutexLock lock(mutex_);
+  for (auto id = unsaved_.begin(); id != unsaved_.end() && unsaved.size() < limit; ++id) {
+    if (RegionPtr region = regions_.Find(*id)) unsaved.push_back(std::move(region));
+  }
+  return unsaved;
+}
+
 void Cluster::OnNotDeleted(const std::vector<RegionId>& regions) {
   MutexLock lock(mutex_);
   for (const RegionId id : regions) {

@@ -82,6 +82,8 @@ class Cluster {
   void LoadRegion(RegionPtr region);
   // The region's metadata as of this epoch is stored, and that of `deleted` is not any more.
   void OnRegionSaved(const metapb::Region& saved, const std::vector<RegionId>& deleted = {});
+  // At most `limit` of the regions whose metadata is newer than what is stored.
+  std::vector<RegionPtr> Unsaved(size_t limit) const;
   // An attempt to delete their stored metadata failed: the next report tries again.
   void OnNotDeleted(const std::vector<RegionId>& regions);
 

@@ -84,7 +84,7 @@ def capacity(stack: contextlib.ExitStack, options: argparse.Namespace) -> Iterat
     fleet.do("keyspaces", 1000, options.regions // 10 // 4000)
     fleet.lay_out(options.regions)
     leader = next(pd for pd in fleet.pds if pd.metric("flotilla_pd_is_leader"))
-    # A region that PD was too busy to store is stored with its next report.
+    # A region that PD was too busy to store is stored later.
     time.sleep(45 if leader.metric("flotilla_pd_region_saves_postponed_total") else 10)
     before = usage_of([leader.pid])
     fleet.do("timestamps")

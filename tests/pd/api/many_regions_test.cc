@@ -69,6 +69,23 @@ TEST_F(ManyRegionsTest, ANewLeaderServesTimestampsButNoPartOfTheRegions) {
             std::ssize(regions_));
 }
 
+TEST_F(ManyRegionsTest, RegionsThatFindNoRoomToBeSavedAreSavedWithoutAnotherReport) {
+  Fill(3, 10'000);
+  store_.Hold();
+  for (const auto& region : regions_) {
+    region->meta.mutable_region_epoch()->set_conf_ver(77);
+    ASSERT_TRUE(Report(*region, sink_).ok());
+  }
+  ASSERT_THAT(metrics_.ToText(), testing::Not(testing::HasSubstr("saves_postponed_total 0\n")));
+  store_.Release();
+  size_t saved = 0;
+  for (const auto& region : regions_) {
+    const auto stored = store_.reader().Region(region->meta.id()).value();
+    if (stored.has_value() && stored->region_epoch().conf_ver() == 77) ++saved;
+  }
+  EXPECT_EQ(saved, regions_.size());
+}
+
 TEST_F(ManyRegionsTest, ASummaryHasOneExampleOfEachKind) {
   using Counts = std::map<uint64_t, uint64_t>;
   Fill(4, 20);
