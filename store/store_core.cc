@@ -1,6 +1,7 @@
 #include "store/store_core.h"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "common/base/log.h"
@@ -164,9 +165,11 @@ StoreCore::StoreCore(const StoreCoreOptions& options, const StoreIdentity& ident
       apis_(PartsOfRequests(&txns_.history()), options, *this),
       entrance_(PartsOfEntrance(options)) {
   AddStages();
-  // A leader takes a new interval with its next heartbeat.
-  deps_.live->Watch(&config::LiveStoreOptions::region_heartbeat_interval,
-                    [this](env::Duration) { manager_.ReportAll(); });
+  // The leader of an unused region would not look at these options for a long time.
+  const auto of_leaders = [](const config::LiveStoreOptions& now) {
+    return std::tuple(now.region_heartbeat_interval, now.split_bytes, now.split_keys);
+  };
+  deps_.live->Watch(of_leaders, [this](const auto&) { manager_.ReportAll(); });
   AddMethods();
 }
 
@@ -195,7 +198,8 @@ Entrance::Parts StoreCore::PartsOfEntrance(const StoreCoreOptions& options) {
           .health = [this] { return apis_.kv.NextHealthFeedback(); },
           .max_entry_bytes = options.kv.max_entry_bytes,
           .slow_after = options.host.slow_after,
-          .audit = &audit_};
+          .audit = &audit_,
+          .regions = &index_};
 }
 
 std::vector<const metrics::Histogram*> StoreCore::LatenciesOfClients() {

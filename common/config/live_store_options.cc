@@ -125,7 +125,8 @@ void AddReplication(OptionSet& options, LiveStoreOptions& live) {
   options.Add(
       &live.region_heartbeat_interval,
       {"region-heartbeat-interval",
-       "Maximum interval of a region leader's heartbeats to PD. Changes are reported immediately."},
+       "Interval of a region leader's heartbeats to PD. Changes are reported immediately, and a "
+       "healthy region without requests waits up to 64 intervals."},
       {milliseconds(100), milliseconds(600'000)});
   options.Add(&live.merge_timeout,
               {"region-merge-timeout",

@@ -28,8 +28,8 @@ struct LiveStoreOptions {
   uint32_t hot_cpu_percent = 25;
   // Hot regions are split only if a thread of their store needs this much of a core; 0: always.
   uint32_t busy_cpu_percent = 70;
-  uint64_t split_bytes = 96ull << 20;
-  uint64_t split_keys = 960'000;
+  uint64_t split_bytes = 256ull << 20;
+  uint64_t split_keys = 2'560'000;
   std::chrono::milliseconds scrub_interval = std::chrono::days(7);
   uint64_t scrub_bytes_per_second = 16ull << 20;
   std::chrono::milliseconds slow_requests{1000};
@@ -43,7 +43,7 @@ struct LiveStoreOptions {
   std::chrono::milliseconds region_heartbeat_interval{60'000};
   std::chrono::milliseconds merge_timeout{2500};
   uint64_t max_snapshot_bytes = 64ull << 30;
-  std::chrono::milliseconds consistency_timeout{300'000};
+  std::chrono::milliseconds consistency_timeout{900'000};
 
   // Beyond three quarters of a region's size, a snapshot is cheaper than the log.
   uint64_t LogBytesPerRegion() const {

@@ -134,6 +134,8 @@ class RegionPeer final : public multiraft::PeerDelegate {
   void TellRemoved(StoreId store, PeerId removed);
   void OnInstalled(const Region& region, Index at);
   void SendReport(bool is_routine = false);
+  // Something has happened to the region that its next reports should tell.
+  void ExpectNews(env::Instant now, uint32_t reports = 1);
   void InspectFollowers(env::Instant now);
   void Inspect(env::Instant now);
   void Measure();
@@ -163,7 +165,10 @@ class RegionPeer final : public multiraft::PeerDelegate {
   struct {
     env::Duration interval{};
     env::Instant next{};
-    TrafficMark traffic;  // The traffic that has been reported so far.
+    // So many further reports are followed by a single interval.
+    uint32_t unstretched = 0;
+    uint32_t stretch = 1;  // The intervals after the last report.
+    TrafficMark traffic;   // The traffic that has been reported so far.
   } report_;
   Bytes range_hint_;  // Encoded for messages to peers that may not exist yet.
   Term term_;

@@ -18,6 +18,12 @@ namespace {
 // long run.
 constexpr env::Duration kShortHeartbeatInterval = std::chrono::seconds(2);
 constexpr env::Duration kLongHeartbeatInterval = std::chrono::seconds(10);
+// A report without news only repeats one that may have been lost. Each makes the next wait so many
+// times longer, up to so many intervals.
+constexpr uint32_t kStretchFactor = 8;
+constexpr uint32_t kLongestStretch = 64;
+// PD lets a busy region cool down with each report (pd/cluster/region_past.h).
+constexpr uint32_t kReportsToCool = 10;
 // How often a leader looks at its followers and its growth.
 constexpr env::Duration kInspectInterval = std::chrono::seconds(1);
 // A region with a steady trickle of requests is inspected less and less often, up to this interval.
@@ -89,6 +95,7 @@ void RegionPeer::Inspect(env::Instant now) {
   // writes have stopped.
   const uint64_t requests = CountRequests(published_->traffic);
   const uint64_t recent = requests - std::exchange(inspection_.requests, requests);
+  if (recent > 0) ExpectNews(now, load_.is_watching() ? kReportsToCool : 1);
   const bool is_urgent = load_.is_watching() || !followers_.IsSettled(*handle_);
   inspection_.is_needed = recent > 0 || is_urgent || now < inspection_.awaits_size_until;
   const auto intervals = static_cast<uint64_t>(inspection_.interval / kInspectInterval);
@@ -108,9 +115,21 @@ void RegionPeer::InspectFollowers(env::Instant now) {
 }
 
 void RegionPeer::Measure() {
+  published_->awaits_measurement = true;
   env_.split_checker->Check(view_);
   inspection_.is_needed = true;
-  inspection_.awaits_size_until = env_.clock->Now() + kMeasurementTime;
+  const env::Instant now = env_.clock->Now();
+  inspection_.awaits_size_until = now + kMeasurementTime;
+  ExpectNews(now);
+}
+
+void RegionPeer::ExpectNews(env::Instant now, uint32_t reports) {
+  report_.unstretched = std::max(report_.unstretched, reports);
+  if (std::exchange(report_.stretch, 1) == 1) return;
+  report_.next = std::min(report_.next, now + report_.interval);
+  // PD derives rates from the time that a report covers, and nothing has happened until just now.
+  const int64_t began = (env_.clock->WallMillis() - env::Millis(kInspectInterval)) / 1000;
+  report_.traffic.wall_seconds = std::max(report_.traffic.wall_seconds, began);
 }
 
 void RegionPeer::AskForMembership(env::Instant now) {
@@ -135,16 +154,21 @@ void RegionPeer::Report() {
   if (!leads() || view_ == nullptr) return;
   report_.interval =
       IsUnderReplicated(view_->region) ? kShortHeartbeatInterval : *env_.config.heartbeat_interval;
+  ExpectNews(env_.clock->Now());
   SendReport();
 }
 
 void RegionPeer::SendReport(bool is_routine) {
   if (view_ == nullptr || destroying_) return;
   const env::Instant now = env_.clock->Now();
-  report_.next = now + report_.interval;
   env_.index->NoteChange(self_.region_id);
   if (handle_->hibernated()) HearMembers();
   followers_.Update(handle_->node().Status(), now);
+  const bool has_news = report_.unstretched > 0 || published_->awaits_measurement ||
+                        !followers_.AllWell() || IsUnderReplicated(view_->region);
+  if (report_.unstretched > 0) --report_.unstretched;
+  report_.stretch = has_news ? 1 : std::min(kStretchFactor * report_.stretch, kLongestStretch);
+  report_.next = now + report_.stretch * report_.interval;
   growth_.OnReported(published_->approximate_bytes.load());
   // With the term in which it became the leader: the node may have learned of a later one
   // meanwhile.

@@ -137,7 +137,9 @@ struct PublishedPeer {
   // As of the last split check; 0 before it.
   std::atomic<uint64_t> approximate_bytes{0};
   std::atomic<uint64_t> approximate_keys{0};
-  // The part of `traffic.bytes_written` that these two take into account.
+  // The split checker has been asked for them, which may take minutes.
+  std::atomic<bool> awaits_measurement{false};
+  // The part of `traffic.bytes_written` that they take into account.
   std::atomic<uint64_t> written_when_measured{0};
   // The share of `approximate_keys` that are neither old versions nor deletions.
   std::atomic<double> live_share{1};

@@ -241,6 +241,7 @@ void SplitChecker::EndJob(const absl::Status& status) {
                                                      : static_cast<double>(measure.live_keys) /
                                                            static_cast<double>(measure.keys);
   request.view->peer->written_when_measured = written_;
+  request.view->peer->awaits_measurement = false;
   request.view->peer->traffic.mark.Set();
   std::vector<std::string> keys = measure.split_keys;
   if (keys.empty() || !under_way_->Begin(request)) return;

@@ -3,7 +3,9 @@
 #include <spdlog/fmt/fmt.h>
 
 #include <chrono>
+#include <optional>
 #include <string>
+#include <utility>
 
 #include "store/region/region_storage.h"
 #include "tests/store/store_cluster.h"
@@ -46,11 +48,47 @@ TEST_F(RegionHibernationTest, AHibernatedRegionIsReportedToPdAsHealthy) {
     EXPECT_EQ(report.pending_peers_size(), 0) << report.ShortDebugString();
   };
   cluster_.world().RunFor(seconds(30));
-  EXPECT_GE(reports, 10);
+  EXPECT_GE(reports, 2);
   EXPECT_TRUE(AllHibernated());
   // Nor when it wakes.
   ASSERT_TRUE(cluster_.Put(kKey, "w"));
   cluster_.world().RunFor(seconds(3));
+  cluster_.pd().on_heartbeat = nullptr;
+}
+
+TEST_F(RegionHibernationTest, AnUnusedRegionIsRarelyReportedAndAUsedOneInEachInterval) {
+  ASSERT_TRUE(cluster_.Put(kKey, "v"));
+  cluster_.world().RunFor(seconds(60));
+  int reports = 0;
+  uint64_t keys_read = 0;
+  cluster_.pd().on_heartbeat = [&](const pdpb::RegionHeartbeatRequest& report) {
+    ++reports;
+    keys_read = report.keys_read();
+  };
+  cluster_.world().RunFor(2 * 64 * seconds(2));
+  EXPECT_EQ(std::exchange(reports, 0), 2);
+  for (int i = 0; i < 20; ++i) {
+    ASSERT_EQ(cluster_.Get(kKey), "v");
+    cluster_.world().RunFor(seconds(1));
+  }
+  EXPECT_GE(reports, 7);
+  // PD would otherwise keep the load of the last report for a long time.
+  cluster_.world().RunFor(seconds(10));
+  EXPECT_EQ(keys_read, 0u);
+  cluster_.pd().on_heartbeat = nullptr;
+}
+
+TEST_F(RegionHibernationTest, TheFirstReportAfterAPauseCoversOnlyTheTimeOfItsRequests) {
+  ASSERT_TRUE(cluster_.Put(kKey, "v"));
+  cluster_.world().RunFor(seconds(100));
+  std::optional<uint64_t> covered;
+  cluster_.pd().on_heartbeat = [&](const pdpb::RegionHeartbeatRequest& report) {
+    if (report.keys_read() > 0)
+      covered = report.interval().end_timestamp() - report.interval().start_timestamp();
+  };
+  ASSERT_EQ(cluster_.Get(kKey), "v");
+  ASSERT_TRUE(cluster_.RunUntil([&] { return covered.has_value(); }, seconds(5)));
+  EXPECT_LE(covered, 4u);
   cluster_.pd().on_heartbeat = nullptr;
 }
 

@@ -88,7 +88,7 @@ TEST_F(StoreConfigTest, ManyWorkersLeaveRoomForOneBusyRegion) {
 TEST_F(StoreConfigTest, LogsGrowInSmallSegmentsUnlessTheirSizeIsSet) {
   EXPECT_EQ(Read("[memory]\nbudget = '2GiB'"), "");
   multiraft::HostConfig host = BoundOptions().host;
-  EXPECT_EQ(*host.max_log_bytes, 72 * kMiB);
+  EXPECT_EQ(*host.max_log_bytes, 192 * kMiB);
   EXPECT_EQ(host.max_total_log_bytes, 192 * kMiB);
   EXPECT_EQ(host.max_grown_log_bytes, 2 * kGiB);
   EXPECT_EQ(LogOptionsOf(config_).segment_bytes, 8 * kMiB);
