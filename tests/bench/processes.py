@@ -17,6 +17,7 @@ from harness import Cluster, Ports, Server, stop_on_sigterm  # noqa: E402
 
 TICKS_A_SECOND = os.sysconf("SC_CLK_TCK")
 BALANCE_SECONDS = 300
+MOST_SPLIT_KEYS = 10_000
 
 
 @dataclasses.dataclass
@@ -217,7 +218,9 @@ class SecureFlotilla(Flotilla):
 def split_evenly(cluster: Cluster, keys: int, regions: int, is_transactional: bool) -> None:
     """Divides the keys of `flotilla bench`, and waits until each of three stores leads about a third of the regions."""
     kind = ["--transactional"] if is_transactional else []
-    cluster.cli(*kind, "--timeout", "60s", "region", "split", *(f"bench/{keys * i // regions:012}" for i in range(1, regions)))
+    starts = [f"bench/{keys * i // regions:012}" for i in range(1, regions)]
+    for first in range(0, len(starts), MOST_SPLIT_KEYS):
+        cluster.cli(*kind, "--timeout", "60s", "region", "split", *starts[first:first + MOST_SPLIT_KEYS])
     deadline = time.monotonic() + BALANCE_SECONDS
     while time.monotonic() < deadline:
         led = collections.Counter(region["leader_store"] for region in cluster.cli(*kind, "region", "list")["regions"])
