@@ -451,7 +451,14 @@ BatchClient::~BatchClient() {
 
 void BatchClient::Send(Request request, env::Duration timeout, Callback done) {
   auto messages = std::make_unique<std::pair<Request, Response>>(std::move(request), Response());
-  const Command command{FrameWriter::kWhole, &messages->first, &messages->second};
+  Command command{FrameWriter::kWhole, &messages->first, &messages->second};
+  if (const int field = messages->first.cmd_case(); field != Request::CMD_NOT_SET) {
+    command = {field,
+               &Request::GetReflection()->GetMessage(
+                   messages->first, Request::descriptor()->FindFieldByNumber(field)),
+               Response::GetReflection()->MutableMessage(
+                   &messages->second, Response::descriptor()->FindFieldByNumber(field))};
+  }
   Send(command, timeout,
        [messages = std::move(messages), done = std::move(done)](absl::Status status) mutable {
          if (!status.ok()) return std::move(done)(std::move(status));
