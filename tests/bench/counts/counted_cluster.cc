@@ -55,7 +55,7 @@ Pace PaceOf(Operation operation) {
   if (operation == Operation::kRead) return {128, microseconds(2500)};
   if (operation == Operation::kTransfer) return {8, microseconds(8000), seconds(4), seconds(2)};
   // A region reports to PD once a minute.
-  return {0, seconds(1), seconds(15), seconds(60)};
+  return {0, seconds(1), seconds(0), seconds(60)};
 }
 
 Plan MakePlan() {
@@ -89,6 +89,8 @@ class CountedCluster {
     SpreadLeaders();
     if (operation == Operation::kTransfer) ConnectTransactions();
     if (operation != Operation::kIdle) Fill();
+    // Regions are measured, and their positions saved, some seconds after the last write.
+    cluster_.RunFor(seconds(15));
   }
 
   void Measure() {
