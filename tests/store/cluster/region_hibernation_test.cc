@@ -47,8 +47,8 @@ TEST_F(RegionHibernationTest, AHibernatedRegionIsReportedToPdAsHealthy) {
     EXPECT_EQ(report.down_peers_size(), 0) << report.ShortDebugString();
     EXPECT_EQ(report.pending_peers_size(), 0) << report.ShortDebugString();
   };
-  cluster_.world().RunFor(seconds(30));
-  EXPECT_GE(reports, 2);
+  cluster_.world().RunFor(10 * 64 * seconds(2));
+  EXPECT_GE(reports, 10);
   EXPECT_TRUE(AllHibernated());
   // Nor when it wakes.
   ASSERT_TRUE(cluster_.Put(kKey, "w"));
