@@ -17,7 +17,7 @@ namespace flotilla::sim {
 using backup::StatusTask;
 
 MirrorClients::MirrorClients(Cluster* cluster, testing::Tallies* tallies,
-                             client::ClientOptions library)
+                             client::ClientOptions library, double promotion_chance)
     : cluster_(*cluster),
       tallies_(*tallies),
       library_(std::move(library)),
@@ -28,7 +28,7 @@ MirrorClients::MirrorClients(Cluster* cluster, testing::Tallies* tallies,
   options_.replaces = random_.Chance(0.5);
   // Then a commit of a few keys takes several pages.
   options_.batch_bytes = size_t{100} << random_.Uniform(6);
-  promote_at_ = random_.Chance(0.3)
+  promote_at_ = random_.Chance(promotion_chance)
                     ? cluster_.world().now() + std::chrono::seconds(random_.Between(5, 20))
                     : env::Instant::max();
   StartMirror();
@@ -61,6 +61,9 @@ void MirrorClients::Look() {
     watcher_.reset();
     return;
   }
+  // With one change in each batch, the mirror is slower than the workloads were.
+  if (cluster_.world().now() >= tiny_batches_until_)
+    options_.batch_bytes = backup::MirrorOptions().batch_bytes;
   if (mirror_->has_crashed()) {
     mirror_.reset();
     cluster_.Note("the mirror has crashed");
@@ -77,6 +80,7 @@ void MirrorClients::Look() {
 
 void MirrorClients::Finish() {
   is_finishing_ = true;
+  tiny_batches_until_ = cluster_.world().now() + std::chrono::seconds(20);
   mirror_->Heal();
   watcher_->Heal();
 }

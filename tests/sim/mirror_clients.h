@@ -22,7 +22,8 @@ namespace flotilla::sim {
 class MirrorClients {
  public:
   // Both must outlive it. REQUIRES: this is outside of all stages, and no transaction has begun.
-  MirrorClients(Cluster* cluster, testing::Tallies* tallies, client::ClientOptions library);
+  MirrorClients(Cluster* cluster, testing::Tallies* tallies, client::ClientOptions library,
+                double promotion_chance = 0.3);
 
   // Replaces crashed processes. REQUIRES: this is outside of all stages.
   void Look();
@@ -61,6 +62,7 @@ class MirrorClients {
   uint64_t end_ = UINT64_MAX;
   std::vector<Sight> sights_;
   env::Instant promote_at_;
+  env::Instant tiny_batches_until_ = env::Instant::max();
   bool is_promoted_ = false;
   bool has_seen_index_ = false;
   int processes_ = 0;

@@ -8,6 +8,7 @@
 #include "tests/sim/check/settled.h"
 #include "tests/sim/erasure_clients.h"
 #include "tests/sim/feed_clients.h"
+#include "tests/sim/mirror_clients.h"
 #include "tests/sim/scenarios/txn_cluster.h"
 
 namespace flotilla::sim {
@@ -78,6 +79,33 @@ TEST_F(FalseAlarmsTest, ARawWriteMayTakeEffectAfterTheLastScanOfTheFeeds) {
       << feeds.WhoIsBusy();
   EXPECT_EQ(writes, 200);
   feeds.Check();
+  EXPECT_THAT(violations(), ::testing::IsEmpty());
+}
+
+// Each change exceeds the batch that is drawn for the mirror, which then copies 120 a second.
+TEST_F(FalseAlarmsTest, AMirrorWithTinyBatchesCatchesUpWithALongBacklog) {
+  constexpr int kRounds = 130;
+  constexpr int kWritesOfRound = 100;
+  ClientNode writer(&cluster_->world(), &cluster_->fabric(), "writer",
+                    {LibraryOptions(), 0, KeyspaceId(0)}, env::Random(1));
+  ASSERT_TRUE(writer.Connect().ok());
+  MirrorClients mirror(cluster_.get(), &tallies_, LibraryOptions(), /*promotion_chance=*/0);
+  ASSERT_TRUE(RunClientsUntil(
+      mirror, [&] { return !mirror.WhoIsBusy().starts_with("the standby stays at 0;"); }));
+  int writes = 0;
+  for (int round = 1; round <= kRounds; ++round) {
+    for (int i = 0; i < kWritesOfRound; ++i) {
+      writer.raw().PutAsync("k" + std::to_string(i), std::string(3200, 'v'), {},
+                            [&writes](const absl::Status& status) { writes += status.ok(); });
+    }
+    ASSERT_TRUE(RunUntil([&] { return writes == round * kWritesOfRound; }));
+    // A new process copies the changes of its first two seconds at once.
+    RunFor(std::chrono::milliseconds(100));
+  }
+  const env::Instant healed = now();
+  mirror.Finish();
+  ASSERT_TRUE(RunClientsUntil(mirror, [&] { return mirror.WhoIsBusy().empty(); }));
+  EXPECT_LT(env::Seconds(now() - healed), 60);
   EXPECT_THAT(violations(), ::testing::IsEmpty());
 }
 
