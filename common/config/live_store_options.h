@@ -28,8 +28,9 @@ struct LiveStoreOptions {
   uint32_t hot_cpu_percent = 25;
   // Hot regions are split only if a thread of their store needs this much of a core; 0: always.
   uint32_t busy_cpu_percent = 70;
-  uint64_t split_bytes = 256ull << 20;
-  uint64_t split_keys = 2'560'000;
+  // The largest region of this size still fits into one answer of a store with 1 GiB of memory.
+  uint64_t split_bytes = 144ull << 20;
+  uint64_t split_keys = 1'440'000;
   std::chrono::milliseconds scrub_interval = std::chrono::days(7);
   uint64_t scrub_bytes_per_second = 16ull << 20;
   std::chrono::milliseconds slow_requests{1000};

@@ -88,7 +88,7 @@ TEST_F(StoreConfigTest, ManyWorkersLeaveRoomForOneBusyRegion) {
 TEST_F(StoreConfigTest, LogsGrowInSmallSegmentsUnlessTheirSizeIsSet) {
   EXPECT_EQ(Read("[memory]\nbudget = '2GiB'"), "");
   multiraft::HostConfig host = BoundOptions().host;
-  EXPECT_EQ(*host.max_log_bytes, 192 * kMiB);
+  EXPECT_EQ(*host.max_log_bytes, 108 * kMiB);
   EXPECT_EQ(host.max_total_log_bytes, 192 * kMiB);
   EXPECT_EQ(host.max_grown_log_bytes, 2 * kGiB);
   EXPECT_EQ(LogOptionsOf(config_).segment_bytes, 8 * kMiB);
@@ -141,6 +141,14 @@ TEST_F(StoreConfigTest, LittleMemoryLimitsLongReadsAndTheirAnswers) {
   EXPECT_EQ(options.reads.plans.cores, 12);
   EXPECT_EQ(options.reads.large_waits, 5);
   EXPECT_EQ(options.kv.max_scan_bytes, 128 * kMiB);
+}
+
+TEST_F(StoreConfigTest, TheLargestRegionFitsIntoOneScanWithTheRecommendedMemory) {
+  EXPECT_EQ(Read("[memory]\nbudget = '1GiB'"), "");
+  const StoreCoreOptions options = BoundOptions();
+  const uint64_t size = *options.split.region_bytes;
+  const auto unsplit = static_cast<uint64_t>(SplitLimits::kSlack * static_cast<double>(size));
+  EXPECT_LE(unsplit + SplitLimits::StepOf(size), options.kv.max_scan_bytes);
 }
 
 TEST_F(StoreConfigTest, TransactionalIsAFormOfApiVersion1) {
