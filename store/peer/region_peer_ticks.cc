@@ -33,6 +33,10 @@ constexpr uint64_t kRequestsOfTrickle = 8;  // In each kInspectInterval.
 // The size of a region whose measurement takes longer goes with its next report.
 constexpr env::Duration kMeasurementTime = std::chrono::seconds(10);
 
+env::Duration LongIntervalOf(const RegionPeerConfig& config) {
+  return std::min(kLongHeartbeatInterval, *config.heartbeat_interval);
+}
+
 uint64_t CountRequests(const PeerTraffic& traffic) {
   return traffic.keys_written.load() + traffic.keys_read.load() + traffic.scans.load();
 }
@@ -58,7 +62,7 @@ void RegionPeer::OnTick() {
   if (leads()) SawLeader(now);
   if (now >= inspection_.next) Inspect(now);
   if (!leads() || now < report_.next) return;
-  const auto longest = std::min(kLongHeartbeatInterval, *env_.config.heartbeat_interval);
+  const env::Duration longest = LongIntervalOf(env_.config);
   if (report_.interval < longest) report_.interval = std::min(2 * report_.interval, longest);
   SendReport(/*is_routine=*/report_.interval > kLongHeartbeatInterval);
 }
@@ -164,8 +168,9 @@ void RegionPeer::SendReport(bool is_routine) {
   env_.index->NoteChange(self_.region_id);
   if (handle_->hibernated()) HearMembers();
   followers_.Update(handle_->node().Status(), now);
+  // Placement rules may ask for few voters or for learners, so those are no news in the long run.
   const bool has_news = report_.unstretched > 0 || published_->awaits_measurement ||
-                        !followers_.AllWell() || IsUnderReplicated(view_->region);
+                        !followers_.AllWell() || report_.interval < LongIntervalOf(env_.config);
   if (report_.unstretched > 0) --report_.unstretched;
   report_.stretch = has_news ? 1 : std::min(kStretchFactor * report_.stretch, kLongestStretch);
   report_.next = now + report_.stretch * report_.interval;

@@ -78,6 +78,23 @@ TEST_F(RegionHibernationTest, AnUnusedRegionIsRarelyReportedAndAUsedOneInEachInt
   cluster_.pd().on_heartbeat = nullptr;
 }
 
+TEST(FewReplicasTest, AnUnusedRegionIsReportedOftenOnlyAtFirst) {
+  for (const int voters : {1, 2}) {
+    StoreClusterOptions options{.stores = voters, .voters = voters};
+    options.host.hibernate_after_ticks = 5;
+    int reports = 0;
+    StoreCluster cluster(options);
+    cluster.pd().on_heartbeat = [&](const pdpb::RegionHeartbeatRequest&) { ++reports; };
+    ASSERT_TRUE(cluster.Put(kKey, "v"));
+    cluster.world().RunFor(seconds(15));
+    EXPECT_GE(reports, 3) << voters;
+    cluster.world().RunFor(12 * seconds(10));
+    reports = 0;
+    cluster.world().RunFor(64 * seconds(10));
+    EXPECT_EQ(reports, 1) << voters;
+  }
+}
+
 TEST_F(RegionHibernationTest, TheFirstReportAfterAPauseCoversOnlyTheTimeOfItsRequests) {
   ASSERT_TRUE(cluster_.Put(kKey, "v"));
   cluster_.world().RunFor(seconds(100));
