@@ -156,8 +156,9 @@ void RegionPeer::SawLeader(env::Instant now) { leaderless_ = {.since = now}; }
 
 void RegionPeer::Report() {
   if (!leads() || view_ == nullptr) return;
-  report_.interval =
-      IsUnderReplicated(view_->region) ? kShortHeartbeatInterval : *env_.config.heartbeat_interval;
+  report_.interval = *env_.config.heartbeat_interval;
+  if (IsUnderReplicated(view_->region))
+    report_.interval = std::min(report_.interval, kShortHeartbeatInterval);
   ExpectNews(env_.clock->Now());
   SendReport();
 }

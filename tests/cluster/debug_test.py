@@ -201,7 +201,12 @@ class LiveOptionsTest(unittest.TestCase):
         await_that("the store shows them", lambda: json.loads(harness.http(cluster.stores[0].status_port, "/config"))
                    ["consistency-check"]["timeout"] == "1m")
         before = cluster.pds[0].metric("flotilla_pd_region_heartbeats_total")
-        await_that("PD gets heartbeats", lambda: cluster.pds[0].metric("flotilla_pd_region_heartbeats_total") > before + 20)
+
+        # Only a region that is used reports in each interval.
+        def reports_after_a_write():
+            cluster.cli("kv", "put", "k", "v")
+            return cluster.pds[0].metric("flotilla_pd_region_heartbeats_total")
+        await_that("PD gets heartbeats", lambda: reports_after_a_write() > before + 20)
         self.assertIn("at least 1 MiB", cluster.run("config", "set", "store.raft.max-log=1KiB", code=None).stderr)
 
 
