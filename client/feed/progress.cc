@@ -122,6 +122,13 @@ bool Progress::MayBeginRound(const Span& span) const {
          (span.needs_contents || spans_without_contents_ == 0);
 }
 
+// Regions are found one after the other, and in the order of commits no event passes before the
+// last. Waits would meanwhile end and begin again for all that were found, which is quadratic.
+bool Progress::IsFindingRegions() const {
+  const Span& slowest = spans_.find(index_.all.begin()->second)->second;
+  return options_.by_commit && slowest.round && !slowest.bookmark;
+}
+
 env::Instant Progress::NextRound() const {
   // New rounds must not overtake one that waits for its turn.
   if (ready_bytes_ >= kReadyPieces * options_.piece_bytes || !index_.unasked.empty())
@@ -211,6 +218,7 @@ std::vector<Progress::Order<v1::ReadRequest>> Progress::TakeReads(size_t most, e
 
 std::vector<Progress::Order<v1::WaitRequest>> Progress::TakeWaits() {
   std::vector<Order<v1::WaitRequest>> waits;
+  if (index_.unwatched.empty() || IsFindingRegions()) return waits;
   for (const std::string_view key : std::exchange(index_.unwatched, {})) {
     auto& [start, span] = *spans_.find(key);
     span.is_waiting = true;

@@ -153,6 +153,7 @@ class Progress {
   // The timestamp that the spans where nothing happens have to reach.
   Timestamp Awaited() const;
   bool MayBeginRound(const Span& span) const;
+  bool IsFindingRegions() const;
   // The first lists the span again.
   void EndRound(Spans::iterator found, env::Instant now);
   void MaybeJoinNext(Spans::iterator found);

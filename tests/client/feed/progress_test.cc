@@ -26,7 +26,10 @@ class OverloadedStore {
     int reads = 0;
     for (size_t events = 0; events < static_cast<size_t>(regions_); ++reads) {
       now_ += std::chrono::seconds(1);
-      for (const auto& wait : progress_.TakeWaits()) progress_.OnWaited(wait.ticket, {});
+      for (const auto& wait : progress_.TakeWaits()) {
+        progress_.OnWaited(wait.ticket, {});
+        ++waits_;
+      }
       Ask(kSlots - asked_.size());
       if (progress_.NextRound() <= now_) progress_.BeginRounds(++present_, now_);
       Ask(kSlots - asked_.size());
@@ -35,6 +38,7 @@ class OverloadedStore {
     }
     return reads;
   }
+  int waits() const { return waits_; }
 
  private:
   static std::string KeyOf(int region) { return fmt::format("{:05}", region); }
@@ -59,7 +63,15 @@ class OverloadedStore {
   std::deque<Progress::Order<v1::ReadRequest>> asked_;
   env::Instant now_;
   Timestamp present_ = 10;
+  int waits_ = 0;
 };
+
+TEST(FeedProgressTest, NoWaitsTimeOutWhileRegionsAreStillBeingFound) {
+  constexpr int kRegions = 100;
+  OverloadedStore store(kRegions);
+  store.ReadAll();
+  EXPECT_LE(store.waits(), kRegions);
+}
 
 class PositionsTest : public ::testing::Test {
  protected:
