@@ -73,6 +73,22 @@ TEST(FeedProgressTest, NoWaitsTimeOutWhileRegionsAreStillBeingFound) {
   EXPECT_LE(store.waits(), kRegions);
 }
 
+TEST(FeedProgressTest, TheRegionThatASplitAddsIsReadFromWhereItsKeysWere) {
+  constexpr Timestamp kAfter = 5;
+  constexpr Timestamp kPresent = 10;
+  Progress progress({.after = kAfter}, {{"a", "z"}});
+  progress.BeginRounds(kPresent, {});
+  Piece left{{"a", "m"}, {}};
+  left.response.set_resolved(kPresent);
+  progress.OnPiece(progress.TakeReads(1, {}).at(0).ticket, std::move(left), {});
+
+  EXPECT_EQ(progress.resolved(), kAfter);
+  const v1::ReadRequest right = progress.TakeReads(1, {}).at(0).request;
+  EXPECT_EQ(right.range().start_key(), "m");
+  EXPECT_EQ(right.after(), kAfter);
+  EXPECT_EQ(right.version(), kPresent);
+}
+
 class PositionsTest : public ::testing::Test {
  protected:
   static constexpr ClusterId kCluster{7};
