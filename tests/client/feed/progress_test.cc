@@ -23,8 +23,13 @@ class OverloadedStore {
   // Returns the number of reads after which the feed has delivered all events.
   int ReadAll() {
     constexpr size_t kSlots = 16;
+    constexpr int kMostReadsPerRegion = 100;
     int reads = 0;
     for (size_t events = 0; events < static_cast<size_t>(regions_); ++reads) {
+      if (reads == kMostReadsPerRegion * regions_) {
+        ADD_FAILURE() << "the feed has delivered only " << events << " of " << regions_;
+        break;
+      }
       now_ += std::chrono::seconds(1);
       for (const auto& wait : progress_.TakeWaits()) {
         progress_.OnWaited(wait.ticket, {});
