@@ -185,7 +185,6 @@ absl::Status Pd::Impl::Start(std::string config_json) {
   MakeHttp(std::move(config_json));
   RETURN_IF_ERROR(StartServer());
   scheduler_.Start();
-  RETURN_IF_ERROR(http_.server->Start());
   BeginToTakePart();
   loop_.Post([this] { AwaitClusterId(); });
   LOG_INFO("PD member {} ({}): serves at {}", configured_.self().name, configured_.self().id,
@@ -393,6 +392,8 @@ absl::Status Pd::Impl::StartServer() {
   entry_.recovery->Bind(*server_);
   server_->AddStream({"flotilla.raft.v1.RaftTransport/Exchange", auth::kPdMembers},
                      receiver_->acceptor());
+  // A member that answers calls counts as healthy, so its status port must be open by then.
+  RETURN_IF_ERROR(http_.server->Start());
   RETURN_IF_ERROR(server_->Start());
   loop_.Start();
   further_loops_.Start();

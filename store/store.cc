@@ -340,11 +340,12 @@ absl::Status Store::Impl::Serve() {
                               .callers = auth::kStores,
                               .is_thread_safe = true},
                              serving_->raft_receiver.acceptor(CompressionZone(config_)));
+  // A store that answers calls counts as healthy, so its status port must be open by then.
+  RETURN_IF_ERROR(ServeStatus());
   RETURN_IF_ERROR(serving_->server.Start());
+  in_service_ = true;
   exchange_->scheduler.Start();
   core_->FollowPd();
-  in_service_ = true;
-  RETURN_IF_ERROR(ServeStatus());
   LOG_INFO("store {}: serves at {}", storage_.identity.store_id, config_.advertised.address);
   return absl::OkStatus();
 }

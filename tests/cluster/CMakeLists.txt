@@ -78,4 +78,5 @@ set_tests_properties(cluster_hung_read_time_test cluster_slow_peers_test cluster
   PROPERTIES LABELS "slow;processes;alone")
 # A sanitizer's runtime must come before any preloaded library.
 flotilla_cluster_script(cluster_one_address_test one_address_test.py "OneAddressTest;NoWayTest")
-set_tests_properties(cluster_one_address_test PROPERTIES LABELS "slow;processes;measures")
+flotilla_cluster_script(cluster_slow_listen_test slow_listen_test.py SlowListenTest)
+set_tests_properties(cluster_one_address_test cluster_slow_listen_test PROPERTIES LABELS "slow;processes;measures")
