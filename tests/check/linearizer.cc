@@ -95,6 +95,13 @@ bool Take(const RegisterStep& step, uint32_t& state) {
   return false;
 }
 
+// An order stays right without an optional step that changes nothing or is overwritten at once. So
+// such orders need not be tried, whose number doubles with each unknown write.
+bool IsNeedless(const RegisterStep* last, const RegisterStep& next, bool changes_state) {
+  if (next.optional && !changes_state) return true;
+  return last != nullptr && last->optional && next.kind == RegisterStep::Kind::kWrite;
+}
+
 }  // namespace
 
 Verdict Linearize(const std::vector<RegisterStep>& steps, uint64_t budget) {
@@ -114,9 +121,12 @@ Verdict Linearize(const std::vector<RegisterStep>& steps, uint64_t budget) {
     if (at != Events::kEnd && !events.is_end(at)) {
       const uint32_t step = events.step(at);
       uint32_t after = state;
-      if (Take(steps[step], after)) {
+      const RegisterStep* const before = choices.empty() ? nullptr : &steps[choices.back().step];
+      if (Take(steps[step], after) && !IsNeedless(before, steps[step], after != state)) {
         taken[step] = '1';
-        if (tried.insert(taken + std::to_string(after)).second) {
+        // Fewer steps may follow an optional one, so that is another state of the search.
+        const char mark = steps[step].optional ? '?' : '!';
+        if (tried.insert(taken + mark + std::to_string(after)).second) {
           if (tried.size() > budget) return Verdict::kGaveUp;
           choices.push_back({step, std::exchange(state, after)});
           events.TakeOut(step);

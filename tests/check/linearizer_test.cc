@@ -53,6 +53,22 @@ TEST(LinearizerTest, UnknownWriteMayHappenLateOrNotAtAll) {
             Verdict::kViolation);
 }
 
+TEST(LinearizerTest, TheUnknownWritesOfALongOutageAreNotTriedInAllCombinations) {
+  std::vector<RegisterStep> steps = {Write(1, 1, 2)};
+  for (uint32_t i = 2; i <= 40; ++i) steps.push_back(Maybe(i, 10 + i));
+  steps.push_back(Read(1, 100, 101));
+  steps.push_back(Read(40, 102, 103));
+  EXPECT_EQ(Linearize(steps, kBudget), Verdict::kLinearizable);
+  steps.push_back(Read(1, 104, 105));
+  EXPECT_EQ(Linearize(steps, kBudget), Verdict::kViolation);
+}
+
+TEST(LinearizerTest, AnUnknownSwapMayFollowAnUnknownWrite) {
+  RegisterStep swap = Swap(1, 2, 2, UINT64_MAX);
+  swap.optional = true;
+  EXPECT_EQ(Linearize({Maybe(1, 1), swap, Read(2, 3, 4)}, kBudget), Verdict::kLinearizable);
+}
+
 TEST(LinearizerTest, OneOfTwoSwapsOfTheSameSucceeds) {
   EXPECT_EQ(Linearize({Write(1, 1, 2), Swap(1, 2, 3, 6), Swap(1, 3, 4, 5)}, kBudget),
             Verdict::kViolation);
