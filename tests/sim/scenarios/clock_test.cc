@@ -24,10 +24,13 @@ class ClockTest : public TxnClusterTest {
     pd().Kill();
     pd().Start(env::Random(2));
   }
+  void SetAllClocks(int64_t skew_ms) {
+    for (const auto& store : cluster_->stores()) store->SetWallSkew(skew_ms);
+    pd().SetWallSkew(skew_ms);
+  }
   // Timestamps jump by as much.
   void StepAllClocks() {
-    for (const auto& store : cluster_->stores()) store->SetWallSkew(kWrongByMs);
-    pd().SetWallSkew(kWrongByMs);
+    SetAllClocks(kWrongByMs);
     RestartPd();
   }
 };
@@ -142,11 +145,20 @@ TEST_F(ClockTest, TimestampsAreNotAheadAfterAPauseAsLongAsAnElection) {
   EXPECT_NEAR(first_ms, node(0).scheduler().WallMillis(), 100);
 }
 
+// After a large step the new leader waits for a vote on the time. A small one goes unnoticed.
+TEST_F(ClockTest, TimestampsGrowAlsoAfterAllClocksAreSetBack) {
+  for (const int64_t back_ms : {int64_t{1500}, kWrongByMs}) {
+    const Timestamp before = Now();
+    SetAllClocks(-back_ms);
+    RestartPd();
+    EXPECT_GT(Now(), before) << back_ms;
+  }
+}
+
 TEST_F(ClockTest, TimestampsThatAreAheadExpireNoOldValue) {
   StepAllClocks();
   RunFor(seconds(10));
-  for (const auto& store : cluster_->stores()) store->SetWallSkew(0);
-  pd().SetWallSkew(0);
+  SetAllClocks(0);
   RunFor(seconds(10));
   ASSERT_GT(TimestampMillis() - node(0).scheduler().WallMillis(), kWrongByMs / 2);
   ClientNode client(&cluster_->world(), &cluster_->fabric(), "raw",
