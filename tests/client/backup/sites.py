@@ -43,7 +43,7 @@ class Job:
 
     def reach(self, timestamp):
         def has_reached():
-            assert self.process.poll() is None, self.process.stderr.read()
+            assert self.process.poll() is None, (self.process.returncode, self.lines[-1:], self.process.stderr.read())
             last = self.lines[-1] if self.lines else {}
             return int(last.get("timestamp", last.get("revision", 0))) >= timestamp and last
         return await_that(f"the job reaches {timestamp}", has_reached)
