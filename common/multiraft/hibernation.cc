@@ -101,7 +101,11 @@ void Hibernation::FindAbsent() {
   absent_.clear();
   for (const auto& [member, progress] : peer_.node->members()) {
     const bool is_silent = progress.silent_ticks() >= 2 * peer_.env->config->election_timeout_ticks;
-    if (is_silent && !HasSession(member)) absent_.push_back(member);
+    if (!is_silent || HasSession(member)) continue;
+    // Only the stores of voters are probed, and a learner without a snapshot knows none of them. So
+    // no session would show that it has returned.
+    if (progress.match() == Index() && !raft::IsVoter(peer_.node->conf_state(), member)) continue;
+    absent_.push_back(member);
   }
 }
 

@@ -304,6 +304,22 @@ TEST_F(HostHibernationTest, AGroupHibernatesWithoutAnAbsentMemberAndWakesWhenItR
   EXPECT_TRUE(AwaitHibernation());
 }
 
+TEST_F(HostHibernationTest, ANewLearnerThatWasCutOffGetsItsSnapshotWhenItReturns) {
+  SimClusterOptions options{.seed = 6, .stores = 4};
+  options.host.hibernate_after_ticks = 5;
+  options.host.max_hibernation_ticks = 100'000;
+  SimCluster cluster(options);
+  ASSERT_TRUE(cluster.Put(1, "k", "v"));
+  cluster.network().Isolate(StoreId(4));
+  raft::ConfChange change;
+  change.steps = {{raft::ConfChangeStep::Type::kAddLearner, PeerOf(RegionId(1), StoreId(4))}};
+  ASSERT_TRUE(cluster.ProposeConfChange(cluster.WaitForLeader(1), 1, change).ok());
+  cluster.world().RunFor(seconds(20));
+  cluster.network().Heal();
+  EXPECT_TRUE(cluster.world().RunUntil(
+      [&] { return cluster.store(4).Storage(RegionId(1)).Get("k") == "v"; }, seconds(5)));
+}
+
 TEST_F(HostHibernationTest, AnAbsentVoterSupportsNoLease) {
   Start(6);
   const int leader = cluster_->LeaderOf(1);
