@@ -11,10 +11,8 @@
 #include <string>
 #include <variant>
 
-#include "absl/strings/match.h"
 #include "absl/synchronization/mutex.h"
 #include "common/base/bytes.h"
-#include "common/base/check.h"
 #include "common/base/log.h"
 #include "common/config/option_set.h"
 
@@ -152,12 +150,7 @@ void TakeGrpcLog() {
   }();
 #else
   gpr_set_log_function([](gpr_log_func_args* line) {
-    if (line->severity != GPR_LOG_SEVERITY_ERROR) return;
-    // gRPC aborts after such a line. As a warning it would be filtered, or lost in the log's queue.
-    if (absl::StartsWithIgnoreCase(line->message, "assertion failed")) {
-      base::FailCheck(line->file, line->line, line->message, "");
-    }
-    OnGrpcError(line->message);
+    if (line->severity == GPR_LOG_SEVERITY_ERROR) OnGrpcError(line->message);
   });
 #endif
 }

@@ -17,7 +17,7 @@ FOREIGN = {
     "common/engine/rocks_status.cc": (1, "RocksDB has no code for a held lock"),
     "common/env/fail_stop.cc": (1, "RocksDB has no code for a lack of file descriptors"),
     "common/json/parse_json.cc": (2, "nlohmann-json puts a position and the input around the cause"),
-    "common/rpc/process.cc": (3, "gRPC reports a failed TLS handshake and a failed assertion only in its log"),
+    "common/rpc/process.cc": (2, "gRPC reports a failed TLS handshake only in its log"),
 }
 
 GETTER = (r"(?:message|error_message|abort|retryable|error|other_error|reason|what|getState)\(\)"

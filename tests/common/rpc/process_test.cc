@@ -2,8 +2,6 @@
 
 #include <fcntl.h>
 #include <gmock/gmock.h>
-#include <grpc/slice.h>
-#include <grpc/support/log.h>
 #include <gtest/gtest.h>
 #include <unistd.h>
 
@@ -33,18 +31,6 @@ TEST(SetUpProcessTest, NoFileTakesTheNumberOfStandardOutput) {
     _exit(is_apart && write(STDOUT_FILENO, "x", 1) < 0 ? 0 : 1);
   };
   EXPECT_EXIT(open_one(), ::testing::ExitedWithCode(0), "");
-}
-
-TEST(SetUpProcessTest, AFailedAssertionOfGrpcIsPrintedAlsoWithoutWarnings) {
-  // Earlier tests have left threads of gRPC, whose locks a forked process would inherit.
-  GTEST_FLAG_SET(death_test_style, "threadsafe");
-  const auto misuse = [] {
-    base::InitLogging({.level = "error"}).IgnoreError();
-    SetUpProcess();
-    gpr_log_verbosity_init();
-    grpc_slice_sub_no_ref(grpc_empty_slice(), 1, 0);
-  };
-  EXPECT_DEATH(misuse(), "end >= begin");
 }
 
 class HangupTest : public ::testing::Test {
