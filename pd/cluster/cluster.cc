@@ -23,6 +23,18 @@ Labels LabelsOf(const StoreInfo& store) {
   return labels;
 }
 
+// Traffic and growth can only keep a region from being merged or moved.
+bool IsNews(const RegionInfo& before, const RegionInfo& after) {
+  const auto lags = [](const RegionInfo& region) {
+    return !region.down_peers.empty() || !region.pending_peers.empty();
+  };
+  // Quarantines, fences and histories are fields that the public protocol does not know.
+  return lags(before) || lags(after) || before.leader.id() != after.leader.id() ||
+         after.approximate_bytes < before.approximate_bytes ||
+         after.approximate_keys < before.approximate_keys ||
+         before.meta.SerializeAsString() != after.meta.SerializeAsString();
+}
+
 }  // namespace
 
 absl::Status Cluster::CheckAddress(const metapb::Store& meta) const {
@@ -54,6 +66,7 @@ void Cluster::PutStore(const metapb::Store& meta) {
   const auto [it, added] = stores_.try_emplace(StoreId(meta.id()));
   it->second.meta = meta;
   it->second.labels = LabelsOf(it->second);
+  news_.has_changed_stores = true;
   if (!added) return;
   it->second.known_since = clock_->Now();
   it->second.down_after = store_down_after_;
@@ -65,6 +78,7 @@ void Cluster::PutSettings(StoreId id, StoreSettings settings) {
   CHECK(it != stores_.end()) << "store " << id.value() << " is not known";
   it->second.settings = std::move(settings);
   it->second.labels = LabelsOf(it->second);
+  news_.has_changed_stores = true;
 }
 
 void Cluster::SetStoreDownAfter(env::Duration down_after) {
@@ -142,17 +156,20 @@ void Cluster::OnSafeTs(StoreId id, uint64_t safe_ts) {
   if (it != stores_.end() && safe_ts != 0) it->second.safe_ts = safe_ts;
 }
 
-absl::StatusOr<Cluster::RegionUpdate> Cluster::PutRegion(RegionPtr region) {
+absl::StatusOr<Cluster::RegionUpdate> Cluster::PutRegion(const RegionPtr& region) {
   const RegionId id = region->id();
   MutexLock lock(mutex_);
-  absl::StatusOr<RegionTree::PutOutcome> outcome = regions_.Put(std::move(region), clock_->Now());
+  const RegionPtr before = regions_.Find(id);
+  absl::StatusOr<RegionTree::PutOutcome> outcome = regions_.Put(region, clock_->Now());
   if (!outcome.ok()) return outcome.status();
+  if (before == nullptr || IsNews(*before, *region)) AddToNews(*region);
   if (outcome->meta_changed) unsaved_.insert(id);
   for (RegionPtr& old : outcome->split) split_.emplace_back(std::move(old), clock_->Now());
   while (split_.size() > kMaxRememberedSplits) split_.pop_front();
   for (const RegionId removed : outcome->removed) {
     unsaved_.erase(removed);
     undeleted_.insert(removed);
+    news_.regions.insert(removed);
   }
   undeleted_.erase(id);
   RegionUpdate update;
@@ -161,6 +178,21 @@ absl::StatusOr<Cluster::RegionUpdate> Cluster::PutRegion(RegionPtr region) {
   update.to_delete.assign(undeleted_.begin(), undeleted_.end());
   undeleted_.clear();
   return update;
+}
+
+// A neighbour may be able to merge with it now.
+void Cluster::AddToNews(const RegionInfo& region) {
+  news_.regions.insert(region.id());
+  for (const RegionPtr& neighbour :
+       {regions_.FindPrevious(region.start()),
+        region.end().empty() ? nullptr : regions_.FindByKey(region.end())}) {
+    if (neighbour != nullptr) news_.regions.insert(neighbour->id());
+  }
+}
+
+Cluster::News Cluster::TakeNews() {
+  MutexLock lock(mutex_);
+  return std::exchange(news_, {});
 }
 
 std::vector<RegionPtr> Cluster::Unsaved(size_t limit) const {

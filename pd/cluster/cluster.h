@@ -77,7 +77,7 @@ class Cluster {
     std::vector<RegionId> to_delete;
   };
   // Applies a report. FailedPrecondition: it is stale, and ignored.
-  absl::StatusOr<RegionUpdate> PutRegion(RegionPtr region);
+  absl::StatusOr<RegionUpdate> PutRegion(const RegionPtr& region);
   // Adds a region from the stored metadata, so nothing is saved. Where two overlap, the newer wins.
   void LoadRegion(RegionPtr region);
   // The region's metadata as of this epoch is stored, and that of `deleted` is not any more.
@@ -101,12 +101,23 @@ class Cluster {
   int LeaderCount(StoreId store) const;
   int PeerCount(StoreId store) const;
 
+  // What has changed that may give a checker something to do.
+  struct News {
+    // These have reported more than traffic and growth, border on one that has, or are gone.
+    absl::btree_set<RegionId> regions;
+    // A store has registered, or its state or its settings have changed.
+    bool has_changed_stores = false;
+  };
+  // Returns the news since the last call.
+  News TakeNews();
+
   // Runs `look` under the lock: it must be short and must not call back.
   void WithView(absl::FunctionRef<void(const ClusterView&)> look) const;
 
  private:
   // Null: no region with this key was split lately, or a part of it has been merged since.
   RegionPtr BeforeSplit(std::string_view key) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void AddToNews(const RegionInfo& region) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   const env::Clock* const clock_;
   mutable Mutex mutex_;
@@ -116,6 +127,7 @@ class Cluster {
   RegionTree regions_ ABSL_GUARDED_BY(mutex_);
   // Regions as they were before their splits, and when those were reported; the oldest first.
   std::deque<std::pair<RegionPtr, env::Instant>> split_ ABSL_GUARDED_BY(mutex_);
+  News news_ ABSL_GUARDED_BY(mutex_);
   absl::btree_set<RegionId> unsaved_ ABSL_GUARDED_BY(mutex_);
   // Removed, but possibly still persisted.
   absl::btree_set<RegionId> undeleted_ ABSL_GUARDED_BY(mutex_);

@@ -124,9 +124,10 @@ void Coordinator::Tick() {
   });
   parts_.operators->SetSilentStores(std::move(silent));
   FollowDirectives();
+  FollowPauses();
   parts_.operators->ExpireOverdue();
   ids_wanted_ = false;
-  Patrol();
+  RunCheckers();
   RunSchedulers();
   // Ids are not kept for operators to come.
   if (!ids_wanted_) peer_ids_->Clear();
@@ -144,6 +145,18 @@ void Coordinator::FollowDirectives() {
   directives_ = std::move(present);
   parts_.operators->SetLimits(directives_->config.limits);
   parts_.cluster->SetStoreDownAfter(directives_->config.store_down_after);
+  patrol_.CheckAll();
+}
+
+void Coordinator::FollowPauses() {
+  for (const Checker& checker : AllCheckers()) {
+    if (!directives_->SwitchOf(checker.name, true).IsOn(wall_ms_)) {
+      paused_checkers_.insert(checker.name);
+      log_.OnNothing(checker.name, "paused");
+    } else if (paused_checkers_.erase(checker.name) > 0) {
+      patrol_.CheckAll();
+    }
+  }
 }
 
 bool Coordinator::IsLeftAlone(const ClusterView& view, const Directives& directives,
@@ -243,9 +256,11 @@ void Coordinator::ContinueSurvey() {
   survey_.reset();
 }
 
-void Coordinator::Patrol() {
+void Coordinator::RunCheckers() {
   Findings found;
-  const RegionId before = patrolled_;
+  Patrol::Place before;
+  if (splits_.TakeRemovals()) patrol_.CheckAll();
+  const Cluster::News news = parts_.cluster->TakeNews();
   const size_t limit = directives_->config.patrol_batch;
   const std::vector<RegionPtr> to_cut = splits_.RegionsToCut(*parts_.cluster, limit);
   absl::btree_set<StoreId> lost;
@@ -258,14 +273,13 @@ void Coordinator::Patrol() {
       const auto check = [&](const RegionInfo& region) {
         return CheckRegion({view, asked_for}, region, found);
       };
+      patrol_.Follow(cluster, news);
       repairs_.FollowStores(view);
-      const bool is_served = directives_->SwitchOf("replica-checker", true).IsOn(wall_ms_);
+      const bool is_served = !paused_checkers_.contains("replica-checker");
       if (is_served) repairs_.Serve(view, check);
       for (const RegionPtr& region : to_cut) check(*region);
-      const std::vector<RegionPtr> batch = cluster.regions.NextById(patrolled_, limit);
-      // The end of the walk: from the beginning next time.
-      patrolled_ = batch.size() < limit ? RegionId() : batch.back()->id();
-      for (const RegionPtr& region : batch) {
+      before = patrol_.place();
+      for (const RegionPtr& region : patrol_.Next(cluster, limit)) {
         const bool is_queued = is_served && repairs_.Contains(region->id());
         if (is_queued || check(*region) == RepairQueue::Outcome::kWaits)
           repairs_.Add(view, *region);
@@ -281,13 +295,13 @@ void Coordinator::Patrol() {
   });
   parts_.operators->GiveUpLostTargets(lost);
   parts_.operators->GiveUpMergesOn(failing);
-  if (patrolled_ == RegionId()) {
+  if (patrol_.is_between_rounds()) {
     for (const Checker& checker : AllCheckers()) log_.OnRound(checker.name);
   }
   for (auto& [op, checker] : found.operators) {
     if (!FillPeerIds(op)) {
       // The next round begins here again.
-      patrolled_ = before;
+      patrol_.ReturnTo(before);
       break;
     }
     std::string diagnosis = absl::StrCat("region ", op.region_id.value(), ": ", op.reason);
@@ -302,6 +316,15 @@ void Coordinator::Patrol() {
 
 RepairQueue::Outcome Coordinator::CheckRegion(const CheckView& view, const RegionInfo& region,
                                               Findings& found) {
+  std::optional<env::Instant> again;
+  const RepairQueue::Outcome outcome = AskCheckers(view, region, found, again);
+  if (outcome != RepairQueue::Outcome::kLeaves) again = now_;
+  patrol_.OnChecked(region.id(), again, view.view.now());
+  return outcome;
+}
+
+RepairQueue::Outcome Coordinator::AskCheckers(const CheckView& view, const RegionInfo& region,
+                                              Findings& found, std::optional<env::Instant>& again) {
   using Outcome = RepairQueue::Outcome;
   // Leave a running operator alone, unless it is a balance or merge that a lost store holds up.
   if (found.influence.regions.contains(region.id()) &&
@@ -312,12 +335,11 @@ RepairQueue::Outcome Coordinator::CheckRegion(const CheckView& view, const Regio
   }
   Outcome outcome = Outcome::kLeaves;
   for (const Checker& checker : AllCheckers()) {
-    if (!directives_->SwitchOf(checker.name, true).IsOn(wall_ms_)) {
-      log_.OnNothing(checker.name, "paused");
-      continue;
-    }
+    if (paused_checkers_.contains(checker.name)) continue;
     Postponed postponed;
     std::optional<Operator> op = checker.check(view, region, &postponed);
+    if (op.has_value() || !postponed.blocker.empty() || postponed.until.has_value())
+      again = std::min(again.value_or(env::Instant::max()), postponed.until.value_or(now_));
     if (postponed.is_brief) outcome = Outcome::kWaits;
     if (!postponed.blocker.empty()) log_.OnNothing(checker.name, std::move(postponed.blocker));
     if (!op.has_value()) continue;

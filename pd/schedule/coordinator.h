@@ -1,5 +1,5 @@
-// What the leader does by itself: walks over the regions and lets the checkers and schedulers,
-// which are pure functions, decide; submits the operators; repeats instructions that may be lost.
+// What the leader does by itself: patrols the regions and lets the checkers and schedulers, which
+// are pure functions, decide; submits the operators; repeats instructions that may be lost.
 //
 // Thread: Tick is called by the leadership stage; all else by any thread.
 #ifndef FLOTILLA_PD_SCHEDULE_COORDINATOR_H_
@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "absl/container/btree_map.h"
+#include "absl/container/btree_set.h"
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
 #include "common/base/mutex.h"
@@ -23,6 +24,7 @@
 #include "pd/cluster/heartbeat_streams.h"
 #include "pd/schedule/checker/checker.h"
 #include "pd/schedule/operator_controller.h"
+#include "pd/schedule/patrol.h"
 #include "pd/schedule/peer_id_pool.h"
 #include "pd/schedule/progress.h"
 #include "pd/schedule/repair_queue.h"
@@ -40,7 +42,7 @@ class ScheduleLog {
   struct Entry {
     uint64_t operators_made = 0;
     std::string diagnosis;
-    // Reported since the last patrol of all regions began.
+    // Reported in the present round of the patrol.
     bool is_new = false;
   };
 
@@ -57,7 +59,7 @@ class ScheduleLog {
     entry.diagnosis = std::move(diagnosis);
     entry.is_new = true;
   }
-  // The checker has patrolled all regions: its findings from earlier rounds are obsolete.
+  // A round of the patrol has ended, so the checker's findings from earlier rounds are obsolete.
   void OnRound(std::string_view name) {
     MutexLock lock(mutex_);
     Entry& entry = entries_[std::string(name)];
@@ -150,10 +152,15 @@ class Coordinator {
   // Look, with the requested split keys that the checkers also need.
   void LookToCheck(absl::FunctionRef<void(const CheckView&)> look) const;
   void FollowDirectives();
-  void Patrol();
-  // The first thing that a checker finds to do for the region.
+  void FollowPauses();
+  void RunCheckers();
+  // Finds the first thing that a checker has to do for the region, and tells the patrol when to
+  // come back.
   RepairQueue::Outcome CheckRegion(const CheckView& view, const RegionInfo& region,
                                    Findings& found);
+  // `again` is lowered to the time for which a checker waits.
+  RepairQueue::Outcome AskCheckers(const CheckView& view, const RegionInfo& region, Findings& found,
+                                   std::optional<env::Instant>& again);
   // Balance and merges leave the region as it is.
   bool IsLeftAlone(const ClusterView& view, const Directives& directives, RegionId id) const;
   void RunSchedulers();
@@ -189,7 +196,8 @@ class Coordinator {
   std::shared_ptr<const Directives> directives_;
   env::Instant now_;  // The time of the current tick.
   int64_t wall_ms_ = 0;
-  RegionId patrolled_;  // The patrol's place.
+  Patrol patrol_;
+  absl::btree_set<std::string_view> paused_checkers_;
   RepairQueue repairs_;
   Progress progress_;
   bool ids_wanted_ = false;

@@ -29,6 +29,12 @@ void SplitQueue::AddBorders(const std::vector<std::string>& keys) {
 void SplitQueue::RemoveBorders(const std::vector<std::string>& keys) {
   MutexLock lock(mutex_);
   for (const std::string& key : keys) borders_.erase(key);
+  has_removals_ = true;
+}
+
+bool SplitQueue::TakeRemovals() {
+  MutexLock lock(mutex_);
+  return std::exchange(has_removals_, false);
 }
 
 void SplitQueue::CollectKeys() {

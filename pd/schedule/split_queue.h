@@ -33,6 +33,8 @@ class SplitQueue {
   void AddBorders(const std::vector<std::string>& keys);
   // Regions may be merged over these keys again.
   void RemoveBorders(const std::vector<std::string>& keys);
+  // Returns whether any were removed since the last call.
+  bool TakeRemovals();
 
   // Requests splits at these keys; `done` is called when all are made, or at the deadline with the
   // progress. ResourceExhausted: too many keys wait already. Unavailable: the leadership ended.
@@ -61,6 +63,7 @@ class SplitQueue {
 
   mutable Mutex mutex_;
   SplitBoundaries borders_ ABSL_GUARDED_BY(mutex_);
+  bool has_removals_ ABSL_GUARDED_BY(mutex_) = false;
   std::vector<Wait> waits_ ABSL_GUARDED_BY(mutex_);
   // The keys of all waiting requests.
   SplitBoundaries asked_for_ ABSL_GUARDED_BY(mutex_);

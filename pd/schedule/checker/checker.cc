@@ -43,10 +43,15 @@ std::optional<Operator> LookForMerge(const CheckView& view, const RegionInfo& re
                                      Postponed* postponed) {
   if (HasQuarantined(region.meta)) return std::nullopt;
   for (const std::string* border : {&region.start(), &region.end()}) {
+    if (border->empty() || !view.asked_for.contains(*border)) continue;
     // It would be cut there again.
-    if (!border->empty() && view.asked_for.contains(*border)) return std::nullopt;
+    postponed->until = view.view.now();
+    return std::nullopt;
   }
-  return CheckMerge(view.view, region, &postponed->blocker);
+  std::optional<Operator> op = CheckMerge(view.view, region, &postponed->blocker);
+  if (!op.has_value() && !postponed->blocker.empty())
+    postponed->until = EarliestMerge(view.view, region);
+  return op;
 }
 
 constexpr Checker kCheckers[] = {

@@ -28,6 +28,9 @@ struct Postponed {
   std::string blocker;
   // It only waits for its turn at a busy store.
   bool is_brief = false;
+  // The patrol looks at the region again from this time on, also if nothing is reported. If it is
+  // not set, that is at once for a region with a blocker, and never for one without.
+  std::optional<env::Instant> until = std::nullopt;
 };
 
 struct Checker {
@@ -58,6 +61,8 @@ std::optional<Operator> CheckJointState(const RegionInfo& region);
 // region is not merged.
 std::optional<Operator> CheckMerge(const ScheduleView& view, const RegionInfo& region,
                                    std::string* why = nullptr);
+// Before this time CheckMerge finds nothing, unless the region or the directives change.
+env::Instant EarliestMerge(const ScheduleView& view, const RegionInfo& region);
 
 // Cuts regions where a keyspace, an arc of its ring or a placement rule begins or ends, so that no
 // region holds keys of two.

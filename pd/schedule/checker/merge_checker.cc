@@ -59,6 +59,13 @@ bool MayJoin(const ScheduleView& view, const RegionInfo& region, const RegionInf
 
 }  // namespace
 
+env::Instant EarliestMerge(const ScheduleView& view, const RegionInfo& region) {
+  if (!view.config().merge.enabled) return env::Instant::max();
+  const RegionPast* const past = view.cluster.regions.PastOf(region.id());
+  if (past == nullptr || view.directives.IsUnused(region.start(), region.end())) return view.now();
+  return past->range_since + view.config().merge.interval;
+}
+
 std::optional<Operator> CheckMerge(const ScheduleView& view, const RegionInfo& region,
                                    std::string* why) {
   const MergeConfig& config = view.config().merge;

@@ -69,6 +69,12 @@ class RegionRepair {
     return std::nullopt;
   }
 
+  // The same for an improvement that is not worth a diagnosis. No report says when it is possible.
+  std::nullopt_t WaitSilently() {
+    if (postponed_ != nullptr) postponed_->until = view_.now();
+    return std::nullopt;
+  }
+
   const ScheduleView& view_;
   const RegionInfo& region_;
   Postponed* const postponed_;
@@ -82,6 +88,11 @@ Peers Without(const Peers& peers, const metapb::Peer* left_out) {
   Peers rest = peers;
   std::erase(rest, left_out);
   return rest;
+}
+
+bool IsFurther(const ReplicaWish& wish, const StoreInfo& store, double isolation) {
+  return IsolationFrom(wish.rule, store, wish.beside) > isolation &&
+         WhyNotThere(wish, store).empty();
 }
 
 std::optional<Operator> RegionRepair::Next() {
@@ -121,8 +132,7 @@ ReplicaWish RegionRepair::WishFor(const RuleFit& fit, const metapb::Peer* old) c
 bool RegionRepair::HasStore(const ReplicaWish& wish, double isolation) const {
   return std::ranges::any_of(view_.cluster.stores, [&](const auto& entry) {
     const StoreInfo& store = entry.second;
-    return IsolationFrom(wish.rule, store, wish.beside) > isolation &&
-           WhyNotThere(wish, store).empty() &&
+    return IsFurther(wish, store, isolation) &&
            !WhyNoReplica(view_, store, region_.approximate_bytes, KeptFreeByRepair(region_))
                 .Lasts();
   });
@@ -245,7 +255,7 @@ std::optional<Operator> RegionRepair::FixLeader() {
   const StoreInfo* const store = view_.Store(region_.leader_store());
   if (all_may || (store != nullptr && RulesLetLead(view_, region_, *store))) return std::nullopt;
   const StoreId next = PickNextLeader(view_, region_, {region_.leader_store()});
-  if (next == StoreId()) return std::nullopt;
+  if (next == StoreId()) return WaitSilently();
   return MakeOperator("fix-leader", OperatorKind::kLeader, region_,
                       {TransferLeader{region_.leader_store(), next}},
                       "the placement rules require the leader elsewhere");
@@ -274,7 +284,12 @@ std::optional<Operator> RegionRepair::KeepApart(const RuleFit& fit) {
   const Close closest = std::ranges::min(close, {}, [](const Close& one) {
     return std::tie(one.isolation, one.emptiness, one.leads);
   });
-  if (!HasStore(WishFor(fit, closest.peer), closest.isolation)) return std::nullopt;
+  const ReplicaWish wish = WishFor(fit, closest.peer);
+  const auto is_further = [&](const auto& entry) {
+    return !entry.second.IsLost(view_.now()) && IsFurther(wish, entry.second, closest.isolation);
+  };
+  if (std::ranges::none_of(view_.cluster.stores, is_further)) return std::nullopt;
+  if (!HasStore(wish, closest.isolation)) return WaitSilently();
   Need("spread-replicas", "its replicas can be spread further apart");
   return Copy(fit, closest.peer, OperatorKind::kRegion);
 }
