@@ -150,12 +150,9 @@ void Coordinator::FollowDirectives() {
 
 void Coordinator::FollowPauses() {
   for (const Checker& checker : AllCheckers()) {
-    if (!directives_->SwitchOf(checker.name, true).IsOn(wall_ms_)) {
-      paused_checkers_.insert(checker.name);
-      log_.OnNothing(checker.name, "paused");
-    } else if (paused_checkers_.erase(checker.name) > 0) {
-      patrol_.CheckAll();
-    }
+    const bool is_paused = !directives_->SwitchOf(checker.name, true).IsOn(wall_ms_);
+    patrol_.SetPaused(checker.name, is_paused);
+    if (is_paused) log_.OnNothing(checker.name, "paused");
   }
 }
 
@@ -275,7 +272,7 @@ void Coordinator::RunCheckers() {
       };
       patrol_.Follow(cluster, news);
       repairs_.FollowStores(view);
-      const bool is_served = !paused_checkers_.contains("replica-checker");
+      const bool is_served = !patrol_.IsPaused("replica-checker");
       if (is_served) repairs_.Serve(view, check);
       for (const RegionPtr& region : to_cut) check(*region);
       before = patrol_.place();
@@ -335,7 +332,7 @@ RepairQueue::Outcome Coordinator::AskCheckers(const CheckView& view, const Regio
   }
   Outcome outcome = Outcome::kLeaves;
   for (const Checker& checker : AllCheckers()) {
-    if (paused_checkers_.contains(checker.name)) continue;
+    if (patrol_.IsPaused(checker.name)) continue;
     Postponed postponed;
     std::optional<Operator> op = checker.check(view, region, &postponed);
     if (op.has_value() || !postponed.blocker.empty() || postponed.until.has_value())

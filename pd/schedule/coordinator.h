@@ -14,7 +14,6 @@
 #include <vector>
 
 #include "absl/container/btree_map.h"
-#include "absl/container/btree_set.h"
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
 #include "common/base/mutex.h"
@@ -197,7 +196,6 @@ class Coordinator {
   env::Instant now_;  // The time of the current tick.
   int64_t wall_ms_ = 0;
   Patrol patrol_;
-  absl::btree_set<std::string_view> paused_checkers_;
   RepairQueue repairs_;
   Progress progress_;
   bool ids_wanted_ = false;

@@ -22,6 +22,14 @@ std::vector<uint64_t> StandingsOf(const ClusterView& cluster) {
 
 }  // namespace
 
+void Patrol::SetPaused(std::string_view checker, bool is_paused) {
+  if (is_paused) {
+    paused_.insert(checker);
+  } else if (paused_.erase(checker) > 0) {
+    CheckAll();
+  }
+}
+
 void Patrol::Follow(const ClusterView& cluster, const Cluster::News& news) {
   for (const RegionId region : news.regions) {
     const bool is_gone = cluster.regions.PastOf(region) == nullptr;

@@ -2,7 +2,7 @@
 // until something changes that a checker reads:
 //  - If it or a neighbour has reported news, it is listed until it needs nothing again.
 //  - If it waits for a certain time, it is listed then.
-//  - If a store or a directive has changed, a round takes all regions.
+//  - If a store or a directive has changed, or a pause has ended, a round takes all regions.
 //
 // Rounds go through the regions by id. Each region is held once, so their number bounds the lists.
 //
@@ -12,6 +12,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -31,6 +32,9 @@ class Patrol {
 
   // Every region will be looked at once more.
   void CheckAll() { place_.whole_rounds = is_between_rounds() ? 1 : 2; }
+  // `checker` must outlive the patrol.
+  void SetPaused(std::string_view checker, bool is_paused);
+  bool IsPaused(std::string_view checker) const { return paused_.contains(checker); }
   // Also notices what time alone has changed of the stores.
   void Follow(const ClusterView& cluster, const Cluster::News& news);
   // Returns at most `limit` regions. A listed one stays so until OnChecked says otherwise.
@@ -48,6 +52,7 @@ class Patrol {
 
   Place place_;
   std::vector<uint64_t> standings_;
+  absl::btree_set<std::string_view> paused_;
   absl::btree_set<RegionId> listed_;
   // These two have the same regions, and none of them is listed.
   absl::btree_map<RegionId, env::Instant> waits_;

@@ -158,7 +158,9 @@ class RandomEvents {
     Directives directives(config_);
     for (const Scheduler& scheduler : AllSchedulers())
       directives.switches[std::string(scheduler.name)].enabled = false;
-    directives.switches[std::string(paused)].paused_until_ms = world_.wall_ms() + 400'000;
+    world_.cluster().WithView([&](const ClusterView& view) {
+      directives.switches[std::string(paused)].paused_until_ms = view.wall_ms + 400'000;
+    });
     world_.Put(std::move(directives));
   }
 

@@ -127,7 +127,6 @@ class ScheduleWorld {
     board_.Put(std::make_shared<const Directives>(std::move(directives)));
   }
   const ScheduleConfig& config() const { return config_; }
-  int64_t wall_ms() const { return clock_.WallMillis(); }
 
  private:
   class Sink final : public HeartbeatSink {
