@@ -139,7 +139,29 @@ bool Pause(Cluster& cluster, env::Random& random) {
   return true;
 }
 
+// All clocks follow one source of time, which is set back by a few seconds while PD restarts. That
+// is too little for the new leader to doubt its clock.
+bool SetClocksBack(Cluster& cluster, env::Random& random) {
+  const auto set_all = [&cluster](int64_t skew) {
+    cluster.Note(fmt::format("all wall clocks are {} ms off", skew));
+    for (auto& node : cluster.stores()) node->SetWallSkew(skew);
+    for (auto& node : cluster.pd()) node->SetWallSkew(skew);
+    for (auto& node : cluster.pd()) {
+      if (node->IsUp()) node->Kill();
+      cluster.StartPd(*node);
+    }
+  };
+  // No timestamp can be ahead of these clocks.
+  const int64_t ahead = cluster.plan().max_wall_skew_ms;
+  set_all(ahead);
+  cluster.world().RunFor(std::chrono::seconds(4));
+  set_all(ahead - static_cast<int64_t>(random.Between(1500, 4500)));
+  return true;
+}
+
 bool JumpWallClock(Cluster& cluster, env::Random& random) {
+  if (cluster.plan().max_wall_skew_ms > 5000 && random.Chance(0.3))
+    return SetClocksBack(cluster, random);
   const auto max = static_cast<uint64_t>(cluster.plan().max_wall_skew_ms);
   int64_t skew = static_cast<int64_t>(random.Uniform(2 * max + 1)) - static_cast<int64_t>(max);
   size_t which = random.Uniform(cluster.stores().size() + cluster.pd().size());
