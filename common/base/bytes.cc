@@ -6,11 +6,27 @@
 
 namespace flotilla {
 
-Bytes::Bytes(std::string_view data) : size_(static_cast<uint32_t>(data.size())) {
-  CHECK_LE(data.size(), UINT32_MAX);
+Bytes::Bytes(std::string_view data) {
   if (data.empty()) return;
-  holders_ = new (::operator new(sizeof(Count) + size_)) Count(1);
+  Allocate(data.size());
   data.copy(text(), size_);
+}
+
+Bytes Bytes::Join(std::initializer_list<std::string_view> parts) {
+  size_t size = 0;
+  for (const std::string_view part : parts) size += part.size();
+  Bytes joined;
+  if (size == 0) return joined;
+  joined.Allocate(size);
+  char* end = joined.text();
+  for (const std::string_view part : parts) end += part.copy(end, part.size());
+  return joined;
+}
+
+void Bytes::Allocate(size_t size) {
+  CHECK_LE(size, UINT32_MAX);
+  size_ = static_cast<uint32_t>(size);
+  holders_ = new (::operator new(sizeof(Count) + size)) Count(1);
 }
 
 // The last holder must see the other holders' reads as finished.

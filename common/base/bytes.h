@@ -9,6 +9,7 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <initializer_list>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -37,6 +38,7 @@ class Bytes {
   Bytes() = default;
   // REQUIRES: `data` has less than 4 GiB.
   explicit Bytes(std::string_view data);
+  static Bytes Join(std::initializer_list<std::string_view> parts);
   Bytes(const Bytes& other) : holders_(other.holders_), offset_(other.offset_), size_(other.size_) {
     if (holders_ != nullptr) holders_->fetch_add(1, std::memory_order_relaxed);
   }
@@ -72,6 +74,7 @@ class Bytes {
   using Count = std::atomic<size_t>;
 
   char* text() const { return reinterpret_cast<char*>(holders_ + 1) + offset_; }
+  void Allocate(size_t size);
   void Release();
 
   // The text follows it in the same allocation.

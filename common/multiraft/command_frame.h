@@ -10,6 +10,7 @@
 
 #include "absl/status/status.h"
 #include "common/base/bytes.h"
+#include "common/net/stored_entry.h"
 
 namespace flotilla::multiraft {
 
@@ -21,11 +22,16 @@ class CommandFrameBuilder {
  public:
   void Add(std::string_view command);
   bool empty() const { return frame_.empty(); }
-  size_t ByteSize() const { return frame_.size(); }
+  size_t ByteSize() const { return empty() ? 0 : frame_.size() - net::kChecksumBytes; }
   // Returns the frame. The builder is empty afterwards, and keeps its storage unless that is large.
   Bytes Take();
+  // The same, as the entry at `id`. REQUIRES: it is not empty.
+  raft::Entry TakeEntry(RegionId region_id, raft::EntryId id);
 
  private:
+  void Clear();
+
+  // It begins with room for the entry's checksum.
   std::string frame_;
 };
 

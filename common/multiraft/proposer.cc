@@ -32,7 +32,8 @@ void Proposer::ProposeWaiting(Transfer transfer) {
   env::Instant came;
   const auto close_frame = [&] {
     if (builder.empty()) return;
-    frames.push_back({builder.Take(), std::exchange(waiters, {}), came});
+    const raft::EntryId id{peer_.node->term(), peer_.node->last_index() + (frames.size() + 1)};
+    frames.push_back({builder.TakeEntry(peer_.region_id, id), std::exchange(waiters, {}), came});
   };
   double refused = 0;
   for (Proposal& proposal : proposing) {
@@ -65,9 +66,9 @@ void Proposer::ProposeWaiting(Transfer transfer) {
 
 void Proposer::ProposeFrames(Frames& frames) {
   if (frames.empty()) return;
-  raft::Payloads payloads;
-  for (Frame& frame : frames) payloads.push_back(std::move(frame.payload));
-  const absl::Status status = peer_.node->Propose(std::move(payloads));
+  raft::EntryList entries;
+  for (Frame& frame : frames) entries.push_back(std::move(frame.entry));
+  const absl::Status status = peer_.node->ProposeEntries(std::move(entries));
   size_t proposals = 0;
   if (status.ok()) {
     Index index = peer_.node->last_index() - (frames.size() - 1);

@@ -38,7 +38,7 @@ class Proposer {
 
  private:
   struct Frame {
-    Bytes payload;
+    raft::Entry entry;
     ProposalWaiters waiters;
     env::Instant came;  // When its first command arrived.
   };

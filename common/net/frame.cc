@@ -4,6 +4,7 @@
 #include <variant>
 
 #include "common/base/coding.h"
+#include "common/net/stored_entry.h"
 
 namespace flotilla::net {
 
@@ -54,18 +55,23 @@ bool FitsRow(const Envelope& envelope) {
 
 void FrameWriter::Begin(const FrameHead& head) {
   bytes_.clear();
+  data_.clear();
+  rows_.clear();
   PutVarints(bytes_, static_cast<uint64_t>(head.kind), head.workers, head.id);
 }
 
 void FrameWriter::AddRow(const Envelope& append) {
   const raft::Message& message = append.message;
   const auto& request = std::get<raft::AppendRequest>(message.body);
-  PutVarints(bytes_, append.region_id.value(), append.epoch.conf_ver, append.epoch.version,
+  PutVarints(rows_, append.region_id.value(), append.epoch.conf_ver, append.epoch.version,
              message.from.value(), message.to.value(), message.term.value(),
              request.prev.term.value(), request.prev.index.value(), request.commit.value(),
              uint64_t{request.entries.size()});
-  for (const raft::Entry& entry : request.entries) PutLengthPrefixed(bytes_, entry.data.view());
-  ++rows_;
+  for (const raft::Entry& entry : request.entries) {
+    PutVarint64(rows_, entry.data.size());
+    AppendStored(data_, append.region_id, entry);
+  }
+  ++row_count_;
 }
 
 void FrameWriter::AddToRun(uint64_t frame, uint64_t row) {
@@ -87,8 +93,9 @@ Envelope FrameWriter::Take(StoreId from, StoreId to, RegionId route) {
   frame.region_id = route;
   frame.from_store = from;
   frame.to_store = to;
-  frame.context = Bytes(bytes_);
-  frame.framed_messages = rows_ == 0 ? 1 : std::exchange(rows_, 0);
+  if (row_count_ > 0) PutVarint64(bytes_, data_.size());
+  frame.context = Bytes::Join({bytes_, data_, rows_});
+  frame.framed_messages = row_count_ == 0 ? 1 : std::exchange(row_count_, 0);
   frame.message.body = raft::AppendResponse{};
   return frame;
 }
@@ -98,6 +105,8 @@ FrameReader::FrameReader(const Envelope& frame) : frame_(frame), rest_(frame.con
   is_malformed_ |= kind < static_cast<uint64_t>(FrameKind::kAppends) ||
                    kind > static_cast<uint64_t>(FrameKind::kCommits);
   if (!is_malformed_) head_ = {static_cast<FrameKind>(kind), Number(), Number()};
+  if (!is_malformed_ && head_.kind == FrameKind::kAppends && !rest_.empty())
+    is_malformed_ = !GetLengthPrefixed(rest_, data_);
 }
 
 uint64_t FrameReader::Number() {
@@ -107,6 +116,7 @@ uint64_t FrameReader::Number() {
 }
 
 bool FrameReader::Next(Envelope& append) {
+  is_malformed_ |= rest_.empty() && !data_.empty();
   if (is_malformed_ || rest_.empty() || head_.kind != FrameKind::kAppends) return false;
   append.region_id = RegionId(Number());
   append.from_store = frame_.from_store;
@@ -120,11 +130,13 @@ bool FrameReader::Next(Envelope& append) {
   request.prev = {Term(Number()), Index(Number())};
   request.commit = Index(Number());
   Index index = request.prev.index;
-  for (uint64_t left = Number(); left > 0 && !is_malformed_; --left) {
-    std::string_view data;
-    is_malformed_ = !GetLengthPrefixed(rest_, data);
+  for (uint64_t left = Number(); left > 0; --left) {
+    const uint64_t bytes = kChecksumBytes + Number();
+    is_malformed_ |= bytes > data_.size();
+    if (is_malformed_) return false;
     request.entries.push_back(
-        {message.term, ++index, raft::EntryType::kNormal, frame_.context.Part(data)});
+        EntryIn(frame_.context, {message.term, ++index}, data_.substr(0, bytes)));
+    data_.remove_prefix(bytes);
   }
   is_malformed_ |= request.entries.empty() || index.value() > kMaxRaftNumber ||
                    request.prev.term > message.term || append.region_id == RegionId() ||

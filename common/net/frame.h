@@ -1,9 +1,11 @@
 // A frame carries what one round of a raft worker has for another store, for any number of groups.
 // common/multiraft/frame_sender.h says how frames are used.
 //
-// frame = kind | the number of the sender's raft workers | id | row... or run...
+// frame = kind | the number of the sender's raft workers | id | appends or run...
+// appends = the size of the data | data | row...
+// data  = the entries in the order of the rows, as the log stores them (stored_entry.h)
 // row   = region | conf_ver | version | from | to | term | term and index of `prev` | commit |
-//         the number of entries | of each entry: size | data
+//         the number of entries | the size of each payload
 // run   = the id of a frame of appends | its first row | the number of rows
 //
 // All numbers are varints.
@@ -71,8 +73,8 @@ class FrameWriter {
   // Names a row of an earlier frame, by a longer run if that is possible.
   void AddToRun(uint64_t frame, uint64_t row);
 
-  bool empty() const { return rows_ == 0 && run_.count == 0; }
-  size_t bytes() const { return bytes_.size(); }
+  bool empty() const { return row_count_ == 0 && run_.count == 0; }
+  size_t bytes() const { return bytes_.size() + data_.size() + rows_.size(); }
   // `route` is a region of the worker that wrote the appends. The writer is empty afterwards.
   // REQUIRES: it is not empty.
   Envelope Take(StoreId from, StoreId to, RegionId route);
@@ -80,8 +82,11 @@ class FrameWriter {
  private:
   void EndRun();
 
+  // The head and the runs.
   std::string bytes_;
-  uint32_t rows_ = 0;
+  std::string data_;
+  std::string rows_;
+  uint32_t row_count_ = 0;
   Run run_;
 };
 
@@ -104,6 +109,8 @@ class FrameReader {
 
   const Envelope& frame_;
   std::string_view rest_;
+  // That of the remaining rows.
+  std::string_view data_;
   bool is_malformed_ = false;
   FrameHead head_;
 };

@@ -115,7 +115,7 @@ void Raft::LeaveJointIfDue() {
   if (log_.applied() < AsLeader().pending_conf_index) return;
   // Refused while leadership is being transferred: then the next leader does it, or we do with the
   // next applied entry.
-  Entry leave{.term = {}, .index = {}, .type = EntryType::kConfChange, .data = {}};
+  Entry leave{{}, {}, EntryType::kConfChange, {}};
   ProposeAsLeader({std::move(leave)}).IgnoreError();
 }
 

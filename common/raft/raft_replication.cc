@@ -12,6 +12,7 @@ namespace flotilla::raft {
 void Raft::AppendOwn(EntryList&& entries) {
   Index next = log_.last_index() + 1;
   for (Entry& entry : entries) {
+    entry.follows_checksum &= entry.term == term_ && entry.index == next;
     entry.term = term_;
     entry.index = next;
     ++next;

@@ -10,6 +10,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -62,6 +63,8 @@ class RawNode {
   // transferred. ResourceExhausted: too many bytes are uncommitted. On success the entries were
   // appended to this leader's log at (term, last_index] and will commit or be overwritten.
   absl::Status Propose(Payloads payloads);
+  // The same for entries that were made for the positions which they will get. REQUIRES: some.
+  absl::Status ProposeEntries(EntryList&& entries) { return raft_.Propose(std::move(entries)); }
   // FailedPrecondition also while another change may be pending (so it is at the beginning of a
   // leader's term until all that it found in its log is applied), or when the change does not fit
   // the present configuration.

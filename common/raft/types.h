@@ -3,6 +3,7 @@
 #define FLOTILLA_COMMON_RAFT_TYPES_H_
 
 #include <cstdint>
+#include <utility>
 #include <vector>
 
 #include "absl/container/inlined_vector.h"
@@ -17,12 +18,25 @@ enum class EntryType : uint8_t {
 };
 
 struct Entry {
+  Entry() = default;
+  Entry(Term term, Index index, EntryType type, Bytes data, bool follows_checksum = false)
+      : term(term),
+        index(index),
+        type(type),
+        follows_checksum(follows_checksum),
+        data(std::move(data)) {}
+
   Term term;
   Index index;
   EntryType type = EntryType::kNormal;
+  // The host's checksum of the entry at this position precedes `data` in memory
+  // (common/net/stored_entry.h).
+  bool follows_checksum = false;
   Bytes data;
 
-  bool operator==(const Entry&) const = default;
+  bool operator==(const Entry& other) const {
+    return term == other.term && index == other.index && type == other.type && data == other.data;
+  }
 };
 
 // With many groups, nearly every append and every commit has a single entry.

@@ -1,6 +1,6 @@
 #include "common/raftlog/segment_format.h"
 
-#include <array>
+#include <span>
 
 #include "common/base/check.h"
 #include "common/base/checksum.h"
@@ -89,6 +89,34 @@ void PutChange(std::string& out, const LogChange& change, PayloadWriter& payload
   }
 }
 
+// The entries that came in one frame from their leaders are copied in one piece.
+void PutPlainData(std::string& out, const LogBatch& batch) {
+  std::string_view piece;
+  for (const LogChange& change : batch.changes) {
+    for (const raft::Entry& entry : change.entries) {
+      const std::string_view stored = entry.follows_checksum ? net::StoredOf(entry) : "";
+      if (!stored.empty() && stored.data() == piece.data() + piece.size()) {
+        piece = {piece.data(), piece.size() + stored.size()};
+        continue;
+      }
+      out.append(std::exchange(piece, stored));
+      if (stored.empty()) net::AppendStored(out, change.region_id, entry);
+    }
+  }
+  out.append(piece);
+}
+
+void PutEncryptedData(std::string& out, const LogBatch& batch, PayloadWriter& payloads) {
+  for (const LogChange& change : batch.changes) {
+    for (const raft::Entry& entry : change.entries) {
+      const size_t start = out.size();
+      out.append(kChecksumBytes, '\0');
+      payloads.Append(out, entry.data.view());
+      net::FillChecksum(change.region_id, {entry.term, entry.index}, std::span(out).subspan(start));
+    }
+  }
+}
+
 bool GetEntries(std::string_view& in, bool is_encrypted, uint32_t& offset, StoredChange& change) {
   uint64_t first = 0;
   uint64_t count = 0;
@@ -162,15 +190,10 @@ void PutAt(std::string& out, size_t offset, uint64_t value) {
 
 }  // namespace
 
-uint64_t EntryChecksum(RegionId region_id, Term term, Index index, std::string_view payload) {
-  const std::array<uint64_t, 3> identity = {region_id.value(), term.value(), index.value()};
-  return Xxh3(payload, Xxh3({reinterpret_cast<const char*>(identity.data()), sizeof(identity)}));
-}
-
 bool EntryMatches(RegionId region_id, Term term, Index index, std::string_view stored) {
   uint64_t checksum = 0;
   return GetBigEndian64(stored, checksum) &&
-         checksum == EntryChecksum(region_id, term, index, stored);
+         checksum == net::EntryChecksum(region_id, {term, index}, stored);
 }
 
 void EncodeFrame(const FrameHead& head, const LogBatch& batch, uint64_t salt, std::string& frame,
@@ -182,15 +205,7 @@ void EncodeFrame(const FrameHead& head, const LogBatch& batch, uint64_t salt, st
   PayloadWriter payloads(key);
   for (const LogChange& change : batch.changes) PutChange(frame, change, payloads);
   const size_t head_end = frame.size();
-  for (const LogChange& change : batch.changes) {
-    for (const raft::Entry& entry : change.entries) {
-      const size_t start = frame.size();
-      frame.append(kChecksumBytes, '\0');
-      payloads.Append(frame, entry.data.view());
-      const std::string_view stored = std::string_view(frame).substr(start + kChecksumBytes);
-      PutAt(frame, start, EntryChecksum(change.region_id, entry.term, entry.index, stored));
-    }
-  }
+  key == nullptr ? PutPlainData(frame, batch) : PutEncryptedData(frame, batch, payloads);
   const uint64_t data_bytes = frame.size() - head_end;
   CHECK_LE(data_bytes, UINT32_MAX);
   PutAt(frame, 8, head.sequence);

@@ -2,7 +2,7 @@
 //
 // frame = checksum (8 bytes) | sequence (8) | bytes of head (4) | bytes of data (4) | head | data
 // head  = oldest segment that is still needed | flags: moved, encrypted | [key id (8)] | change...
-// data  = of each entry in the order of the heads: checksum (8) | payload
+// data  = of each entry in the order of the heads: checksum (8) | payload (net/stored_entry.h)
 //
 // In an encrypted frame, each payload and each record's value is a counter (16) and its ciphertext
 // in AES-256-CTR. The counters are random, because a place in a segment is written many times.
@@ -23,13 +23,14 @@
 
 #include "common/crypt/ciphers.h"
 #include "common/crypt/keyring.h"
+#include "common/net/stored_entry.h"
 #include "common/raft/types.h"
 #include "common/raftlog/log_engine.h"
 
 namespace flotilla::raftlog {
 
 inline constexpr size_t kFrameHeaderBytes = 24;  // All before the head.
-inline constexpr size_t kChecksumBytes = 8;
+using net::kChecksumBytes;
 
 // Where an entry lies.
 struct EntryPlace {
@@ -96,7 +97,6 @@ class FrameReader {
   uint32_t offset_ = 0;  // Where the next entry begins.
 };
 
-uint64_t EntryChecksum(RegionId region_id, Term term, Index index, std::string_view payload);
 // `stored` is the checksum and the payload.
 bool EntryMatches(RegionId region_id, Term term, Index index, std::string_view stored);
 

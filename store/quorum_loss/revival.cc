@@ -129,7 +129,7 @@ absl::StatusOr<raftlog::LogChange> NextLogChange(const RevivalOrder& order,
     ASSIGN_OR_RETURN(const auto removal, FindOwnRemoval(log, order.region_id, order.peer_id,
                                                         data.applied.index, state.last.index));
     if (removal.has_value()) {
-      change.entries.push_back({.term = later, .index = *removal, .data = {}});
+      change.entries.push_back({later, *removal, raft::EntryType::kNormal, {}});
     }
     AppendLoss(order, later, removal.value_or(state.last.index), change);
     return change;

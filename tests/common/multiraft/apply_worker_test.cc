@@ -90,8 +90,7 @@ class ApplyWorkerTest : public ::testing::Test {
            }});
     }
     ApplyEntries task{.region_id = region, .entries = {}, .pending = {}, .bytes = 100};
-    task.entries.push_back(
-        {.term = Term(1), .index = index, .type = raft::EntryType::kNormal, .data = frame.Take()});
+    task.entries.push_back({Term(1), index, raft::EntryType::kNormal, frame.Take()});
     task.pending.push_back(std::move(pending));
     round_.tasks.push_back(std::move(task));
     round_.bytes += 100;

@@ -29,6 +29,20 @@ TEST(CommandFrame, HoldsCommandsInOrder) {
   EXPECT_TRUE(status.ok());
 }
 
+TEST(CommandFrame, ASmallEntryIsMadeAsTheLogStoresIt) {
+  CommandFrameBuilder builder;
+  builder.Add("put a");
+  const raft::Entry plain{Term(2), Index(9), raft::EntryType::kNormal, builder.Take()};
+  std::string stored;
+  net::AppendStored(stored, RegionId(5), plain);
+  builder.Add("put a");
+  const raft::Entry entry = builder.TakeEntry(RegionId(5), {Term(2), Index(9)});
+  EXPECT_TRUE(builder.empty());
+  EXPECT_TRUE(entry == plain);
+  ASSERT_TRUE(entry.follows_checksum);
+  EXPECT_EQ(net::StoredOf(entry), stored);
+}
+
 TEST(CommandFrame, TellsTheLastCommand) {
   CommandFrameBuilder builder;
   builder.Add("one");

@@ -7,6 +7,8 @@
 #include <string>
 #include <vector>
 
+#include "common/net/stored_entry.h"
+
 namespace flotilla::net {
 namespace {
 
@@ -56,6 +58,28 @@ TEST(FrameTest, RowsComeBackAsTheyWereAndOutliveTheirFrame) {
     EXPECT_EQ(read[i].from_store, StoreId(1));
     EXPECT_TRUE(read[i].message == appends[i].message);
   }
+}
+
+TEST(FrameTest, TheEntriesOfAllRowsLieInOnePieceAsTheLogStoresThem) {
+  std::vector<Envelope> appends = {AppendOf(5, {"a", "bb"}), AppendOf(6, {"ccc"})};
+  std::string stored;
+  for (Envelope& append : appends) {
+    for (const raft::Entry& entry : RequestOf(append).entries)
+      AppendStored(stored, append.region_id, entry);
+  }
+  const Envelope frame = FrameOf(appends);
+  const size_t start = frame.context.view().find(stored);
+  ASSERT_NE(start, std::string::npos);
+  const char* next = frame.context.view().data() + start;
+  FrameReader reader(frame);
+  for (Envelope append; reader.Next(append);) {
+    for (const raft::Entry& entry : RequestOf(append).entries) {
+      ASSERT_TRUE(entry.follows_checksum);
+      EXPECT_EQ(static_cast<const void*>(StoredOf(entry).data()), next);
+      next += StoredOf(entry).size();
+    }
+  }
+  EXPECT_EQ(next - frame.context.view().data(), start + stored.size());
 }
 
 TEST(FrameTest, AdjacentRowsShareARunAndAllRunsCountAsOneMessage) {

@@ -10,10 +10,7 @@ namespace flotilla::raft {
 namespace {
 
 Entry At(uint64_t term, uint64_t index, const char* data = "") {
-  return {.term = Term(term),
-          .index = Index(index),
-          .type = EntryType::kNormal,
-          .data = Bytes(std::string(data))};
+  return {Term(term), Index(index), EntryType::kNormal, Bytes(std::string(data))};
 }
 
 // A log of 3 durable entries after position (1, 5): 1/6 1/7 2/8.

@@ -55,6 +55,18 @@ TEST(RawNodeTest, ALogShorterThanWhatWasCommittedIsDataLoss) {
   EXPECT_EQ(contradiction.status().code(), absl::StatusCode::kInvalidArgument);
 }
 
+TEST(RawNodeTest, AnEntryKeepsItsChecksumOnlyAtThePositionThatItWasMadeFor) {
+  MiniCluster cluster(1, Config());
+  cluster.Elect(1);
+  RawNode& node = cluster.raw(1);
+  const Entry next{node.term(), node.last_index() + 1, EntryType::kNormal, Bytes("x"), true};
+  ASSERT_TRUE(node.ProposeEntries({next, next}).ok());
+  const EntryList entries = node.TakeReady().append.entries;
+  ASSERT_EQ(entries.size(), 2);
+  EXPECT_TRUE(entries[0].follows_checksum);
+  EXPECT_FALSE(entries[1].follows_checksum);
+}
+
 TEST(RawNodeTest, ProposalsFailByTheirReason) {
   Config config;
   config.max_uncommitted_bytes = 10;

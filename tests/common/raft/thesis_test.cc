@@ -30,8 +30,7 @@ VoteRequest Asks(uint64_t last_term, uint64_t last_index) {
 AppendRequest Appends(EntryId prev, std::vector<EntryId> entries, uint64_t commit) {
   AppendRequest request{.prev = prev, .commit = Index(commit), .entries = {}};
   for (EntryId id : entries) {
-    request.entries.push_back(
-        {.term = id.term, .index = id.index, .type = EntryType::kNormal, .data = Bytes("x")});
+    request.entries.push_back({id.term, id.index, EntryType::kNormal, Bytes("x")});
   }
   return request;
 }
