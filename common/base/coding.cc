@@ -45,6 +45,13 @@ void PutVarint64(std::string& out, uint64_t value) {
 }
 
 bool GetLongVarint64(std::string_view& in, uint64_t& value) {
+  // In a cluster with thousands of regions, most ids have three bytes.
+  const auto at = [&in](size_t i) { return uint64_t{static_cast<uint8_t>(in[i])}; };
+  if (in.size() >= 3 && (at(0) & at(1) & ~at(2) & 0x80) != 0) {
+    value = (at(0) & 0x7F) | (at(1) & 0x7F) << 7 | at(2) << 14;
+    in.remove_prefix(3);
+    return true;
+  }
   uint64_t number = 0;
   for (size_t i = 0; i < std::min(in.size(), kMaxVarintBytes); ++i) {
     const auto byte = static_cast<uint8_t>(in[i]);

@@ -16,6 +16,13 @@ void Prefetch(const T* object, size_t bytes = sizeof(T)) {
     __builtin_prefetch(reinterpret_cast<const char*>(object) + at, /*rw=*/1);
 }
 
+// Loads the lines that hold [begin, end).
+inline void PrefetchRange(const void* begin, const void* end) {
+  const auto* const first = static_cast<const char*>(begin);
+  Prefetch(first, static_cast<size_t>(static_cast<const char*>(end) - first));
+  __builtin_prefetch(static_cast<const char*>(end) - 1, /*rw=*/1);
+}
+
 }  // namespace flotilla
 
 #endif  // FLOTILLA_COMMON_BASE_PREFETCH_H_

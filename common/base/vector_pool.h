@@ -25,15 +25,18 @@ class VectorPool {
   }
   // Empties `items`, and takes its storage unless the pool is full.
   void Return(std::vector<T>& items) {
+    if (items.capacity() != 0) Take(items);
+  }
+
+ private:
+  void Take(std::vector<T>& items) {
     const size_t bytes = items.capacity() * sizeof(T);
-    if (bytes == 0) return;
     items.clear();
     if (bytes_ + bytes > kMaxBytes) return;
     bytes_ += bytes;
     spare_.push_back(std::move(items));
   }
 
- private:
   std::vector<std::vector<T>> spare_;
   size_t bytes_ = 0;
 };

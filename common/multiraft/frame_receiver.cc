@@ -18,7 +18,7 @@ void FrameReceiver::Receive(const net::Envelope& frame, net::FrameReader& rows,
     present_.rows.emplace_back(append);
     net::Envelope& next = appends[present_.rows.size() % 2];
     has_row = rows.Next(next);
-    if (has_row) peers_->Prefetch(next.region_id);
+    if (has_row) peers_->Prefetch(next.region_id, /*as_leader=*/false);
     step(append);
   }
   if (!acknowledgement_.empty()) {
@@ -41,7 +41,8 @@ void FrameReceiver::OnCommitted(StoreId by, const net::Run& run) {
   if (at == frames_.end() || run.first + run.count > at->second.rows.size()) return;
   Frame& frame = at->second;
   for (uint64_t row = run.first; row < run.first + run.count; ++row) {
-    if (row + 1 < frame.rows.size()) peers_->Prefetch(frame.rows[row + 1].region_id);
+    if (row + 1 < frame.rows.size())
+      peers_->Prefetch(frame.rows[row + 1].region_id, /*as_leader=*/false);
     peers_->LearnCommit(frame.rows[row]);
   }
   if (run.first == frame.told) frame.told += run.count;

@@ -50,7 +50,8 @@ void FrameSender::OnAcknowledged(StoreId by, const net::Run& run) {
   // Runs mostly come in order. Otherwise the frame counts as unfinished, which is only slower.
   if (run.first == frame.acknowledged) frame.acknowledged += run.count;
   for (uint64_t row = run.first; row < run.first + run.count; ++row) {
-    if (row + 1 < frame.rows.size()) peers_->Prefetch(frame.rows[row + 1].region_id);
+    if (row + 1 < frame.rows.size())
+      peers_->Prefetch(frame.rows[row + 1].region_id, /*as_leader=*/true);
     peers_->StepAcceptance(frame.rows[row].Acceptance(by, self_));
   }
 }

@@ -41,7 +41,7 @@ class FramedPeers {
   virtual void LearnCommit(const net::Row& row) = 0;
   virtual void StepAcceptance(net::Envelope&& acceptance) = 0;
   virtual void Watch(RegionId region_id) = 0;
-  virtual void Prefetch(RegionId region_id) = 0;
+  virtual void Prefetch(RegionId region_id, bool as_leader) = 0;
 };
 
 class FrameSender {

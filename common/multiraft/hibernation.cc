@@ -33,8 +33,8 @@ std::optional<Hibernation::Notice> Hibernation::NoticeOf(const net::Envelope& en
                 std::move(session)};
 }
 
-bool Hibernation::Allows(const raft::Message& message) const {
-  return message.term == peer_.node->term() && !IsAbsent(message.from) &&
+bool Hibernation::Allows(const raft::Message& message, Term own_term) const {
+  return message.term == own_term && !IsAbsent(message.from) &&
          IsOneOf<raft::AppendRequest, raft::AppendResponse, raft::HeartbeatResponse,
                  raft::ReadIndexResponse>(message);
 }

@@ -75,7 +75,7 @@ class Hibernation {
   // None: the message has none, or it is of a session that is not open here.
   std::optional<Notice> NoticeOf(const net::Envelope& envelope) const;
   // Before the node steps a message without a notice. False: the peer must wake for it.
-  bool Allows(const raft::Message& message) const;
+  bool Allows(const raft::Message& message, Term own_term) const;
   // These follow the node's step of the notice's message.
   void OnOffer(const Notice& offer);
   void OnAgreement(const Notice& agreement);
@@ -121,6 +121,7 @@ class Hibernation {
   void ReportSilences();
   Awakening End();
 
+  // An append needs only the first two.
   bool hibernated_ = false;
   // On a leader that offers or hibernates.
   std::vector<PeerId> absent_;

@@ -162,10 +162,9 @@ void LogTruncator::MaybeTruncate() {
            history_.Old());
 }
 
-bool LogTruncator::HasWork() const {
-  const TruncationLimits limits = Limits();
-  return peer_.log->entry_count() >= limits.min_entries ||
-         peer_.log->footprint() > limits.max_bytes / 2 || peer_.log->has_catch_up();
+bool LogTruncator::HasWork(const raftlog::GroupLog& log, const HostConfig& config) {
+  return log.entry_count() >= config.min_truncated_entries ||
+         log.footprint() > *config.max_log_bytes / 2 || log.has_catch_up();
 }
 
 void LogTruncator::WatchAbsence(env::Instant now) {

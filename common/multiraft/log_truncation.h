@@ -132,8 +132,9 @@ class LogTruncator {
 
   // Truncates once per HostConfig::truncate_interval, or if all logs together are too large.
   void MaybeTruncate();
-  // False: MaybeTruncate has nothing to do until this log or all logs together have grown.
-  bool HasWork() const;
+  // False: MaybeTruncate has nothing to do until this log or all logs together have grown. It is
+  // static, so that a write need not load the truncator into the CPU's cache.
+  static bool HasWork(const raftlog::GroupLog& log, const HostConfig& config);
   bool has_entries() const { return peer_.log->entry_count() > 0; }
   // Up to `index`, as far as the data are flushed.
   void TruncateTo(Index index);

@@ -97,6 +97,8 @@ void Peer::StartNode(const GroupSpec& spec) {
   if (!may_have_promised) ticks_.since_leader = config.election_timeout_ticks;
   raft::Config node_config{
       .id = peer_id_,
+      .vote_hold_off_ticks = may_have_promised ? config.election_timeout_ticks : 0,
+      .message_pool = &env_->spare.messages,
       .election_timeout_ticks = config.election_timeout_ticks,
       .heartbeat_ticks = config.heartbeat_ticks,
       .random_seed = env_->random.Next(),
@@ -108,8 +110,6 @@ void Peer::StartNode(const GroupSpec& spec) {
       // The commit index sent would be limited to what this leader has applied, which is too low at
       // that moment.
       .tell_commits_at_once = false,
-      .vote_hold_off_ticks = may_have_promised ? config.election_timeout_ticks : 0,
-      .message_pool = &env_->spare.messages,
   };
   const raft::HardState& state = stored.hard_state;
   CHECK_OK(raft::RawNode::Check(node_config, state, spec.conf_state, applied_.index, *log_))
@@ -244,7 +244,7 @@ void Peer::Step(net::Envelope&& envelope, bool overloaded) {
   const bool from_leader = IsFromLeader(message.body) && message.term >= node_->term();
   std::optional<Hibernation::Notice> notice = hibernation_->NoticeOf(envelope);
   if (notice.has_value() && from_leader && !MayHibernate()) notice.reset();
-  if (!notice.has_value() && !hibernation_->Allows(message)) Wake();
+  if (!notice.has_value() && !hibernation_->Allows(message, node_->term())) Wake();
   if (from_leader && std::holds_alternative<raft::Heartbeat>(message.body)) {
     truncator_->OnNeededFrom(envelope.log_needed_from);
   }
@@ -353,6 +353,7 @@ void Peer::PutRecords(LogRecords records, DurableCallback done) {
 void Peer::OnFetched(raftlog::FetchedEntries fetched) {
   const absl::Status status = log_->OnFetched(std::move(fetched));
   CHECK_OK(status) << "region " << region_id_ << ": the Raft log cannot be read";
+  listed_.has_fetched = true;
   node_->SendPostponed();
   Touch();
 }
@@ -373,14 +374,14 @@ void Peer::ReportUnreachable(StoreId store_id) {
 
 void Peer::NamePartners() {
   std::map<StoreId, uint32_t>& partners = env_->health.partners;
-  for (const StoreId store : std::exchange(listed_.partners, {})) {
+  for (const StoreId store : std::exchange(partners_, {})) {
     if (--partners[store] == 0) partners.erase(store);
   }
   if (retired_) return;
   for (const PeerId voter : node_->conf_state().voters) {
     const StoreId store = voter == peer_id_ ? StoreId() : StoreOf(*delegate_, voter);
     if (store == StoreId() || store == env_->config->store_id) continue;
-    listed_.partners.push_back(store);
+    partners_.push_back(store);
     ++partners[store];
   }
 }

@@ -23,7 +23,6 @@
 #include <vector>
 
 #include "absl/container/inlined_vector.h"
-#include "common/base/prefetch.h"
 #include "common/multiraft/fitness.h"
 #include "common/multiraft/hibernation.h"
 #include "common/multiraft/host.h"
@@ -37,7 +36,7 @@
 
 namespace flotilla::multiraft {
 
-class Peer final : public PeerHandle {
+class alignas(64) Peer final : public PeerHandle {
  public:
   // Loads what the log engine knows and starts the node; hands the state machine to its apply
   // worker. `environment` must outlive the peer.
@@ -51,11 +50,10 @@ class Peer final : public PeerHandle {
   PeerDelegate& delegate() { return *delegate_; }
   LogTruncator& truncator() { return *truncator_; }
   GroupStatus Status() const;
-  // Loads what a steady append needs into the CPU's cache, without waiting for it.
-  void Prefetch() const {
-    flotilla::Prefetch(this, reinterpret_cast<const char*>(&hibernation_ + 1) -
-                                 reinterpret_cast<const char*>(this));
-  }
+  // These load what a steady append needs into the CPU's cache, without waiting for it: in any
+  // role, and on top of that in a leader.
+  void Prefetch() const;
+  void PrefetchLeadership() const;
 
   // --- Inputs -----------------------------------------------------------------------------------
   void AddRead(ReadRequest read);
@@ -147,6 +145,7 @@ class Peer final : public PeerHandle {
   void HandleReady(raft::Ready&& ready);
   void UpdateLease();
   void OnRoleMayHaveChanged();
+  void OnRoleChanged();
   void DeferCommit(raft::LogAppend& append, bool worth_a_sync);
   bool OutlivesSnapshots(const raft::EntryList& entries) const;
   bool DelaysResponse(raft::Message& message);
@@ -187,12 +186,13 @@ class Peer final : public PeerHandle {
   struct {
     bool touched = false;
     bool with_entries = false;
-    // False saves a look at the proposer, or at the queue of reads.
+    // False saves a look at the proposer, the queue of reads or the log's fetched entries.
     bool has_proposals = false;
+    bool has_appended = false;
     bool has_reads = false;
+    bool has_fetched = false;
     // The worker's frames have the entries up to here, and will say if they need watching.
     Index framed;
-    absl::InlinedVector<StoreId, 2> partners;
   } listed_;
   struct {
     uint32_t under_way = 0;  // Appends handed to the log writer and not durable yet.
@@ -225,16 +225,17 @@ class Peer final : public PeerHandle {
     Index due;   // Appends carry the commit index up to here; heartbeats tell the rest.
     uint64_t withheld_bytes = 0;  // The size of the entries whose commit waits for a heartbeat.
   } commit_;
+  MessageCounts messages_sent_ = {};
 
-  // These exist from StartNode on.
+  // These exist from StartNode on. Each begins with what an append needs of it.
+  std::optional<Hibernation> hibernation_;
   std::optional<raftlog::GroupLog> log_;
   std::optional<raft::RawNode> node_;
   std::optional<Proposer> proposer_;
-  std::optional<Hibernation> hibernation_;
   LeaseKeeper lease_;
   ReadQueue reads_;
-  MessageCounts messages_sent_ = {};
   std::optional<LogTruncator> truncator_;
+  absl::InlinedVector<StoreId, 2> partners_;
 
   // The last time that this peer began to resign, and how often it has lately.
   struct {

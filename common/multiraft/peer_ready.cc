@@ -27,6 +27,7 @@ void Peer::Advance() {
   if (std::exchange(listed_.has_proposals, false)) {
     const Index last = node_->last_index();
     proposer_->ProposeWaiting([this](PeerId successor) { StartTransfer(successor).IgnoreError(); });
+    listed_.has_appended = !proposer_->appended().empty();
     // What has refused them may be a reason to wake.
     if (node_->last_index() == last) NoteUse();
   }
@@ -42,7 +43,7 @@ void Peer::Advance() {
   OnRoleMayHaveChanged();
   MaybeLeaderReady();
   UpdateLease();
-  log_->DropFetched();
+  if (std::exchange(listed_.has_fetched, false)) log_->DropFetched();
   TrimCache();
   listed_.has_reads = listed_.has_reads && !reads_.empty();
   if (node_->last_index() > listed_.framed || listed_.has_reads) NoteUse();
@@ -72,9 +73,14 @@ void Peer::StartReads() {
 
 // --- Ready ---------------------------------------------------------------------------------------
 
+// It is called many times for each entry, and is small enough to be inlined.
 void Peer::OnRoleMayHaveChanged() {
+  if (raft::SoftState{node_->leader(), node_->role()} != soft_state_ || node_->term() != term_)
+    OnRoleChanged();
+}
+
+void Peer::OnRoleChanged() {
   const raft::SoftState now{node_->leader(), node_->role()};
-  if (now == soft_state_ && node_->term() == term_) return;
   const auto leads = [](const raft::SoftState& state) { return state.role == raft::Role::kLeader; };
   if (leads(now) != leads(soft_state_)) {
     env_->metrics->leaders.Increment(leads(now) ? 1 : -1);
@@ -239,6 +245,7 @@ void Peer::HandleCommitted(raft::EntryList&& entries) {
   if (task.may_defer) writes_.unsaved = task.entries.back().index;
   for (const raft::Entry& entry : task.entries) {
     task.bytes += entry.data.size() + sizeof(raft::Entry);
+    if (!listed_.has_appended) continue;
     if (auto pending = proposer_->appended().TakeCommitted({entry.term, entry.index})) {
       env_->commit_time = env_->round.now - pending->since;
       env_->metrics->commit_seconds.Observe(env::Seconds(env_->commit_time));
@@ -246,6 +253,7 @@ void Peer::HandleCommitted(raft::EntryList&& entries) {
       task.pending.push_back(*std::move(pending));
     }
   }
+  listed_.has_appended = listed_.has_appended && !proposer_->appended().empty();
   if (node_->role() == raft::Role::kLeader) WithholdCommit(task.entries.back().index, task.bytes);
   ticks_.committed_bytes += task.bytes;
   round.bytes += task.bytes;

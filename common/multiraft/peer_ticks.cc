@@ -99,7 +99,7 @@ void Peer::DoDuties() {
 
 uint64_t Peer::NextDuties() const {
   const uint64_t now = env_->schedule.now();
-  if (truncator_->HasWork()) return now + env_->duty_ticks;
+  if (LogTruncator::HasWork(*log_, *env_->config)) return now + env_->duty_ticks;
   const env::Instant wanted = delegate_->NextTick();
   if (wanted == env::Instant::max()) return UINT64_MAX;
   return now + 1 + std::max<int64_t>(0, (wanted - env_->round.now) / env_->config->tick_interval);

@@ -146,7 +146,7 @@ void RaftWorker::Propose(ProposeRequest& message) {
 // A busy group has many proposals in a row.
 void RaftWorker::Handle(ProposeRequest& message) {
   if (std::exchange(last_proposed_, message.region_id) != message.region_id)
-    Prefetch(message.region_id);
+    Prefetch(message.region_id, /*as_leader=*/true);
   gatherer_.Add(std::move(message));
 }
 
@@ -333,7 +333,8 @@ void RaftWorker::TickInTurn() {
 
 void RaftWorker::Handle(Persisted& message) {
   for (PersistedAppend& append : message.appends) {
-    if (&append != &message.appends.back()) Prefetch(std::next(&append)->region_id);
+    if (const PersistedAppend* next = std::next(&append); &append != &message.appends.back())
+      Prefetch(next->region_id, /*as_leader=*/!next->to_self.empty());
     if (Peer* peer = Find(append.region_id, append.incarnation)) {
       peer->OnPersisted(std::move(append));
     }
@@ -348,7 +349,8 @@ void RaftWorker::Handle(raftlog::FetchedEntries& message) {
 
 void RaftWorker::Handle(AppliedGroups& message) {
   for (GroupApplied& applied : message.groups) {
-    if (&applied != &message.groups.back()) Prefetch(std::next(&applied)->region_id);
+    if (&applied != &message.groups.back())
+      Prefetch(std::next(&applied)->region_id, /*as_leader=*/false);
     if (Peer* peer = Find(applied.region_id, applied.incarnation)) {
       peer->OnApplied(std::move(applied));
     } else if (const auto it = stopping_.find(applied.region_id);

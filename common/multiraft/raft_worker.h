@@ -90,7 +90,7 @@ class RaftWorker final : public env::Stage, private FramedPeers {
   void LearnCommit(const net::Row& row) override;
   void StepAcceptance(net::Envelope&& acceptance) override;
   void Watch(RegionId region_id) override;
-  void Prefetch(RegionId region_id) override;
+  void Prefetch(RegionId region_id, bool as_leader) override;
 
   void OnMessageToAbsent(net::Envelope&& envelope);
   // Null when the group is not here.

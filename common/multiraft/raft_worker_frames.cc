@@ -1,4 +1,5 @@
-// The part of RaftWorker that connects frames and peers. See raft_worker.h.
+// The part of RaftWorker that connects frames and peers, and loads the peer of the next row into
+// the CPU's cache. See raft_worker.h.
 #include <utility>
 
 #include "common/base/log.h"
@@ -54,12 +55,25 @@ void RaftWorker::StepAcceptance(net::Envelope&& acceptance) {
     peer->Step(std::move(acceptance), /*overloaded=*/false);
 }
 
-void RaftWorker::Prefetch(RegionId region_id) {
+void Peer::Prefetch() const {
+  constexpr size_t kHotBytesOfHibernation = 32;
+  PrefetchRange(this, reinterpret_cast<const char*>(&hibernation_) + kHotBytesOfHibernation);
+  log_->Prefetch();
+  node_->Prefetch();
+}
+
+void Peer::PrefetchLeadership() const {
+  node_->PrefetchLeadership();
+  flotilla::Prefetch(&*proposer_);
+}
+
+void RaftWorker::Prefetch(RegionId region_id, bool as_leader) {
   constexpr size_t kHotBytesOfDelegate = 256;
   const auto found = peers_.find(region_id);
   if (found == peers_.end()) return;
   flotilla::Prefetch(found->second.delegate, kHotBytesOfDelegate);
   found->second.peer->Prefetch();
+  if (as_leader) found->second.peer->PrefetchLeadership();
 }
 
 void RaftWorker::Watch(RegionId region_id) {

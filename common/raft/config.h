@@ -54,7 +54,16 @@ struct Dialect {
 };
 
 struct Config {
+  // A follower needs only the first three for an append, so they share a cache line.
   PeerId id;
+  // For so many ticks after its creation, and after a message from a leader, the node ignores vote
+  // requests, except those of a leadership transfer: before its restart, or before its term moved
+  // on, it may have acknowledged a leader that holds a lease. Leases by real time need it to be the
+  // election timeout, which it may not exceed; 0: only a known leader holds votes off.
+  uint32_t vote_hold_off_ticks = 0;
+  // The lists of messages of a Ready borrow from it, and the host returns them. It may be null.
+  VectorPool<Message>* message_pool = nullptr;
+
   // A follower that receives nothing from a leader for a random time in [election, 2 * election)
   // ticks campaigns.
   uint32_t election_timeout_ticks = 10;
@@ -83,14 +92,6 @@ struct Config {
   // A leader sends a new commit index immediately, by empty appends if there is nothing else to
   // send. Otherwise followers learn it from the next append or heartbeat: fewer messages.
   bool tell_commits_at_once = true;
-  // For so many ticks after its creation, and after a message from a leader, the node ignores vote
-  // requests, except those of a leadership transfer: before its restart, or before its term moved
-  // on, it may have acknowledged a leader that holds a lease. Leases by real time need it to be the
-  // election timeout, which it may not exceed; 0: only a known leader holds votes off.
-  uint32_t vote_hold_off_ticks = 0;
-
-  // The lists of messages of a Ready borrow from it, and the host returns them. It may be null.
-  VectorPool<Message>* message_pool = nullptr;
 
   Dialect dialect{};
 

@@ -31,6 +31,9 @@ uint64_t MajorityAcked(const std::vector<PeerId>& voters, const Acked& acked) {
     std::optional<uint64_t> value = acked(voter);
     values.push_back(value.value_or(0));
   }
+  // Nearly all groups have three voters, for which the general selection is slow.
+  if (values.size() == 3)
+    return std::clamp(values[0], std::min(values[1], values[2]), std::max(values[1], values[2]));
   // With the greatest first, the value at position size / 2 is reached by size / 2 + 1 voters.
   auto median = values.begin() + static_cast<ptrdiff_t>(values.size() / 2);
   std::nth_element(values.begin(), median, values.end(), std::greater<>());

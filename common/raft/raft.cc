@@ -188,7 +188,7 @@ Message& Raft::AddMessage(std::vector<Message>& list, Term term, PeerId to) cons
 }
 
 bool Raft::AcceptTerm(const Message& message) {
-  CommitByVote(message);
+  if (Is<VoteRequest>(message) || Is<VoteResponse>(message)) CommitByVote(message);
   if (message.term == Term(0) || message.term == term_) return true;
   if (message.term < term_) {
     AnswerOldTerm(message);

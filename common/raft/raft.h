@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "common/base/prefetch.h"
 #include "common/raft/conf_change.h"
 #include "common/raft/config.h"
 #include "common/raft/membership.h"
@@ -85,6 +86,14 @@ class Raft {
   const LeaderRole* leader_role() const { return std::get_if<LeaderRole>(&role_); }
   bool CommittedInOwnTerm() const;
   uint64_t QuorumHeartbeatRound() const;
+
+  // These load what a steady append needs into the CPU's cache: in any role, and on top of that in
+  // a leader. A variant has its index at the end.
+  void Prefetch() const {
+    PrefetchRange(this, reinterpret_cast<const char*>(&role_) + sizeof(PeerId));
+    PrefetchRange(reinterpret_cast<const char*>(&config_) - 8, &config_.election_timeout_ticks);
+  }
+  void PrefetchLeadership() const { PrefetchRange(&role_, &conf_ + 1); }
 
  private:
   enum class Election : uint8_t { kPreVote, kNormal, kTransfer };

@@ -148,6 +148,13 @@ class RawNode {
     return raft_.leader_role()->tracker.all();
   }
 
+  // See Raft.
+  void Prefetch() const {
+    flotilla::Prefetch(&told_soft_state_);
+    raft_.Prefetch();
+  }
+  void PrefetchLeadership() const { raft_.PrefetchLeadership(); }
+
   // Replaces the randomized election timeout until it is redrawn (with the next change of role
   // or term). For scenario scripts.
   void SetRandomizedElectionTimeout(uint32_t ticks);

@@ -19,6 +19,7 @@
 #include "absl/status/statusor.h"
 #include "common/base/fifo.h"
 #include "common/base/ids.h"
+#include "common/base/prefetch.h"
 #include "common/raft/log_reader.h"
 #include "common/raft/ready.h"
 #include "common/raftlog/entry_cache.h"
@@ -102,6 +103,9 @@ class GroupLog final : public raft::LogReader {
   // The approximate space that these entries take in the log.
   uint64_t footprint() const { return bytes_ + entry_count() * kEntryOverheadBytes; }
 
+  // Loads what a steady append needs into the CPU's cache.
+  void Prefetch() const { PrefetchRange(this, &fetched_); }
+
  private:
   // Describes the log after a submitted append has become durable.
   struct Pending {
@@ -138,8 +142,9 @@ class GroupLog final : public raft::LogReader {
   uint64_t accounted_entries_ = 0;
   EntryCache::Group cached_;
   Fifo<Pending> pending_;  // In the order of submission.
-  std::vector<raft::EntryList> fetched_;
   CatchUp catch_up_ = CatchUp::kNone;
+
+  std::vector<raft::EntryList> fetched_;
   std::vector<Read> reads_;  // Submitted, and still valid.
   SnapshotSource snapshots_;
 };

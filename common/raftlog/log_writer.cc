@@ -155,8 +155,8 @@ void LogWriter::OnSynced(env::Instant submitted, env::Instant end, uint64_t byte
 }
 
 void LogWriter::WriteOut(size_t first, size_t last, uint64_t bytes) {
-  batch_.changes.clear();
-  for (size_t i = first; i < last; ++i) {
+  batch_.changes = std::move(taken_[first].changes);
+  for (size_t i = first + 1; i < last; ++i) {
     std::vector<LogChange>& changes = taken_[i].changes;
     batch_.changes.insert(batch_.changes.end(), std::make_move_iterator(changes.begin()),
                           std::make_move_iterator(changes.end()));

@@ -129,6 +129,8 @@ void SegmentIndex::Append(const StoredChange& change, Group& group) {
   const uint64_t kept = change.first - group.first;
   if (kept < group.places.size()) Forget(std::span(group.places).subspan(kept));
   group.places.resize(kept);
+  // With many regions most logs are short, and would grow with nearly every entry.
+  group.places.reserve(4);
   Count(change.entries);
   for (const EntryPlace& place : change.entries) group.places.push_back(place);
 }

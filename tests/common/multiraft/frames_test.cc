@@ -29,7 +29,7 @@ struct NotingPeers final : FramedPeers {
   void LearnCommit(const net::Row& row) override { committed.push_back(row.region_id.value()); }
   void StepAcceptance(net::Envelope&& one) override { accepted.push_back(one.region_id.value()); }
   void Watch(RegionId region_id) override { watched.insert(region_id.value()); }
-  void Prefetch(RegionId) override {}
+  void Prefetch(RegionId, bool) override {}
 
   std::set<uint64_t> unapplied;
   std::vector<uint64_t> committed;
