@@ -94,6 +94,42 @@ TEST_F(PatrolTest, AStoreThatFallsSilentCausesOneRound) {
   EXPECT_THAT(Step(), IsEmpty());
 }
 
+TEST_F(PatrolTest, NewSettingsOfAStoreCauseOneRound) {
+  StoreSettings settings;
+  settings.labels["zone"] = "b";
+  builder_.cluster.PutSettings(StoreId(1), settings);
+  EXPECT_THAT(Step(), SizeIs(kRegions));
+  EXPECT_THAT(Step(), IsEmpty());
+}
+
+// Free space comes with the heartbeats of stores, which cause no round.
+TEST(PatrolWaitTest, ARegionStaysListedWhileOnlyAFullStoreWouldSpreadItsReplicas) {
+  ClusterBuilder built(4);
+  built.Put(MakeRegion(1, "", "", {1, 2, 3}));
+  ScheduleConfig config;
+  config.replica.location_labels = {"zone"};
+  built.directives = Directives(config);
+  pdpb::StoreStats full;
+  full.set_store_id(4);
+  full.set_capacity(1000 * kMiB);
+  ASSERT_TRUE(built.cluster.OnStoreHeartbeat(full).ok());
+  const auto stays_listed = [&built](const std::string& zone_of_fourth) {
+    for (uint64_t store = 1; store <= 4; ++store) {
+      StoreSettings settings;
+      settings.labels["zone"] = store == 4 ? zone_of_fourth : "a";
+      built.cluster.PutSettings(StoreId(store), settings);
+    }
+    const RegionPtr region = built.cluster.GetRegion(RegionId(1));
+    Postponed postponed;
+    built.Look([&](const ScheduleView& view) {
+      EXPECT_FALSE(CheckReplicas(view, *region, &postponed).has_value());
+    });
+    return postponed.until.has_value();
+  };
+  EXPECT_FALSE(stays_listed("a"));
+  EXPECT_TRUE(stays_listed("b"));
+}
+
 TEST(PatrolDiagnosisTest, TheReasonForWaitingStaysUntilTheMergesAreDone) {
   ScheduleWorld world;
   for (uint64_t id = 1; id <= 3; ++id) world.AddStore(id);
@@ -140,7 +176,7 @@ class RandomEvents {
         return world_.coordinator().splits().RemoveBorders({border_});
       default:
         region->approximate_bytes = random_.Between(1, 4) * 15 * kMiB;
-        region->approximate_keys = 0;
+        region->approximate_keys = 1;
         return world_.Report(region);
     }
   }
