@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <memory>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -33,6 +34,17 @@ bool IsNews(const RegionInfo& before, const RegionInfo& after) {
          after.approximate_bytes < before.approximate_bytes ||
          after.approximate_keys < before.approximate_keys ||
          before.meta.SerializeAsString() != after.meta.SerializeAsString();
+}
+
+// A new leader estimates its region's bytes, but knows the keys only once it has measured them.
+RegionPtr WithKnownKeys(const RegionPtr& report, const RegionPtr& before) {
+  if (report->approximate_keys > 0 || report->approximate_bytes == 0 || before == nullptr ||
+      before->approximate_keys == 0 || before->version() != report->version()) {
+    return report;
+  }
+  auto completed = std::make_shared<RegionInfo>(*report);
+  completed->approximate_keys = before->approximate_keys;
+  return completed;
 }
 
 }  // namespace
@@ -160,9 +172,10 @@ absl::StatusOr<Cluster::RegionUpdate> Cluster::PutRegion(const RegionPtr& region
   const RegionId id = region->id();
   MutexLock lock(mutex_);
   const RegionPtr before = regions_.Find(id);
-  absl::StatusOr<RegionTree::PutOutcome> outcome = regions_.Put(region, clock_->Now());
+  const RegionPtr after = WithKnownKeys(region, before);
+  absl::StatusOr<RegionTree::PutOutcome> outcome = regions_.Put(after, clock_->Now());
   if (!outcome.ok()) return outcome.status();
-  if (before == nullptr || IsNews(*before, *region)) AddToNews(*region);
+  if (before == nullptr || IsNews(*before, *after)) AddToNews(*after);
   if (outcome->meta_changed) unsaved_.insert(id);
   for (RegionPtr& old : outcome->split) split_.emplace_back(std::move(old), clock_->Now());
   while (split_.size() > kMaxRememberedSplits) split_.pop_front();

@@ -10,6 +10,7 @@
 #include "pd/schedule/checker/checker.h"
 #include "pd/schedule/operator_builder.h"
 #include "pd/schedule/placement/region_fit.h"
+#include "pd/schedule/placement/store_filter.h"
 
 namespace flotilla::pd {
 namespace {
@@ -50,8 +51,9 @@ bool MayJoin(const ScheduleView& view, const RegionInfo& region, const RegionInf
   for (const metapb::Peer& peer : neighbour.meta.peers()) {
     const StoreInfo* const store = view.Store(StoreId(peer.store_id()));
     if (store == nullptr || region.PeerOn(store->id()) != nullptr) continue;
-    if (RoomOn(view, *store, KeptFreeByRepair(region)).least <
-        static_cast<double>(region.approximate_bytes))
+    const double kept_free = KeptFreeByRepair(region);
+    if (WhyNoReplica(view, *store, region.approximate_bytes, kept_free).Lasts() ||
+        RoomOn(view, *store, kept_free).least < static_cast<double>(region.approximate_bytes))
       return false;
   }
   return IsolationOf(view, neighbour) >= IsolationOf(view, region);
@@ -99,7 +101,7 @@ std::optional<Operator> CheckMerge(const ScheduleView& view, const RegionInfo& r
       continue;
     }
     if (!MayJoin(view, region, *neighbour)) {
-      keep(*neighbour, "is on stores that are nearly full, or closer together");
+      keep(*neighbour, "is on stores that take no new replicas, or are closer together");
       continue;
     }
     if (best == nullptr || neighbour->approximate_bytes < best->approximate_bytes) best = neighbour;

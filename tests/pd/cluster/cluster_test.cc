@@ -134,6 +134,22 @@ TEST_F(ClusterTest, HeartbeatOfAnUnknownStoreIsRefused) {
   EXPECT_EQ(status.message(), "invalid store ID 9, not found");
 }
 
+TEST_F(ClusterTest, AnEstimatedSizeWithoutKeysKeepsTheKnownKeysOfTheSameRange) {
+  const auto keys_after = [this](uint64_t version, uint64_t bytes, uint64_t keys) {
+    const auto region = std::make_shared<RegionInfo>(*Region(1, version, 1));
+    region->approximate_bytes = bytes;
+    region->approximate_keys = keys;
+    EXPECT_TRUE(cluster_.PutRegion(region).ok());
+    return cluster_.GetRegion(RegionId(1))->approximate_keys;
+  };
+  EXPECT_EQ(keys_after(1, 5000, 200), 200);
+  EXPECT_EQ(keys_after(1, 4900, 0), 200);
+  EXPECT_EQ(keys_after(1, 4000, 100), 100);
+  EXPECT_EQ(keys_after(1, 0, 0), 0) << "it was emptied";
+  EXPECT_EQ(keys_after(1, 4000, 100), 100);
+  EXPECT_EQ(keys_after(2, 2000, 0), 0) << "it was split";
+}
+
 TEST_F(ClusterTest, OnlyNewMetadataMustBeSaved) {
   const RegionPtr region = Region(1, 1, 1);
   EXPECT_TRUE(cluster_.PutRegion(region)->must_save);

@@ -37,5 +37,28 @@ TEST(MergeCheckerTest, AMergeWaitsAfterACancelledOneAndAfterAnElection) {
   EXPECT_TRUE(merges_after(std::chrono::seconds(2)));
 }
 
+TEST(MergeCheckerTest, NoReplicaMovesToAStoreThatIsCordonedOrOfWeightZero) {
+  ClusterBuilder built(4);
+  built.Put(MakeRegion(1, "", "m", {1, 2, 3}));
+  built.Put(MakeRegion(2, "m", "", {1, 2, 4}));
+  built.clock.Advance(ScheduleConfig().merge.interval);
+  for (uint64_t store = 1; store <= 4; ++store) built.Beat(store);
+  const auto merges = [&](uint64_t id, const StoreSettings& of_fourth) {
+    built.cluster.PutSettings(StoreId(4), of_fourth);
+    const RegionPtr source = built.cluster.GetRegion(RegionId(id));
+    bool found = false;
+    built.Look([&](const ScheduleView& view) { found = CheckMerge(view, *source).has_value(); });
+    return found;
+  };
+  StoreSettings cordoned;
+  cordoned.cordoned = true;
+  StoreSettings weightless;
+  weightless.region_weight = 0;
+  EXPECT_TRUE(merges(1, {}));
+  EXPECT_FALSE(merges(1, cordoned));
+  EXPECT_FALSE(merges(1, weightless));
+  EXPECT_TRUE(merges(2, cordoned)) << "its replica leaves that store";
+}
+
 }  // namespace
 }  // namespace flotilla::pd
