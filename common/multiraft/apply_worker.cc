@@ -98,9 +98,9 @@ void ApplyWorker::PrefetchGroups(const ApplyRound& round) {
        std::span(round.tasks).first(std::min(kMaxGroups, round.tasks.size()))) {
     const auto* const entries = std::get_if<ApplyEntries>(&task);
     const auto found = entries == nullptr ? groups_.end() : groups_.find(entries->region_id);
-    if (found != groups_.end()) Prefetch(groups.emplace_back(found->second.get()), 128);
+    if (found != groups_.end()) Prefetch(groups.emplace_back(found->second.get()), 64);
   }
-  for (const Group* group : groups) Prefetch(group->state_machine.get(), 128);
+  for (const Group* group : groups) Prefetch(group->state_machine.get(), 64);
   for (const Group* group : groups) {
     if (!group->is_lent) group->state_machine->Prefetch();
   }
@@ -138,6 +138,9 @@ bool ApplyWorker::MaybeSweep() {
 }
 
 void ApplyWorker::Handle(ApplyTask& task) {
+  if (auto* const entries = std::get_if<ApplyEntries>(&task)) {
+    if (Group& group = GroupOf(entries->region_id); !group.is_lent) return Apply(group, *entries);
+  }
   if (HoldIfInstalling(task)) return;
   std::visit([this](auto& t) { Run(t); }, task);
 }
@@ -178,8 +181,7 @@ void ApplyWorker::Run(StopApplying& task) {
   groups_.erase(task.region_id);
 }
 
-void ApplyWorker::Run(ApplyEntries& task) {
-  Group& group = GroupOf(task.region_id);
+void ApplyWorker::Apply(Group& group, ApplyEntries& task) {
   auto pending = task.pending.begin();
   for (auto next = task.entries.begin(); next != task.entries.end(); ++next) {
     const raft::Entry& entry = *next;
@@ -273,8 +275,7 @@ void ApplyWorker::Finish(Group& group, CommandResult result, std::optional<raft:
                          ProposalWaiter* waiter) {
   if (!result.status.ok()) change.reset();
   if (change || result.effect != nullptr) {
-    group.events.push_back(
-        {.index = at_.index, .conf_change = std::move(change), .effect = std::move(result.effect)});
+    AddEvent(group, {at_.index, std::move(change), std::move(result.effect)});
   }
   if (waiter == nullptr) return;
   if (result.status.ok()) {
@@ -314,10 +315,8 @@ void ApplyWorker::Run(SnapshotApplied& task) {
   const raft::SnapshotMeta meta = *std::exchange(group.installing, std::nullopt);
   CHECK_OK(task.result.status) << "region " << task.region_id << " snapshot at " << meta.index;
   group.applied = {meta.term, meta.index};
-  if (task.result.effect != nullptr) {
-    group.events.push_back(
-        {.index = meta.index, .conf_change = {}, .effect = std::move(task.result.effect)});
-  }
+  if (task.result.effect != nullptr)
+    AddEvent(group, {meta.index, std::nullopt, std::move(task.result.effect)});
   deps_.metrics->snapshots_installed.Increment();
   Report(group, std::make_unique<raft::ConfState>(meta.conf_state));
   SendReports();
@@ -407,12 +406,18 @@ void ApplyWorker::WriteBatchOut() {
   SendReports();
 }
 
+void ApplyWorker::AddEvent(Group& group, AppliedEvent event) {
+  group.events.push_back(std::move(event));
+  group.has_events = true;
+}
+
 void ApplyWorker::Report(Group& group, std::unique_ptr<raft::ConfState> installed) {
-  reports_[group.raft_worker].push_back({.region_id = group.region_id,
-                                         .incarnation = group.incarnation,
-                                         .at = group.applied,
-                                         .installed = std::move(installed),
-                                         .events = std::exchange(group.events, {})});
+  GroupApplied& report = reports_[group.raft_worker].emplace_back();
+  report.region_id = group.region_id;
+  report.incarnation = group.incarnation;
+  report.at = group.applied;
+  report.installed = std::move(installed);
+  if (std::exchange(group.has_events, false)) report.events.swap(group.events);
 }
 
 void ApplyWorker::SendReports() {

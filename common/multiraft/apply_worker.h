@@ -120,7 +120,8 @@ class ApplyWorker final : public env::Stage, private ApplyContext {
   // So many deferred positions are saved with one batch.
   static constexpr size_t kMaxSavedAtOnce = 1024;
 
-  struct Group {
+  // An entry without effects touches only its first cache line.
+  struct alignas(64) Group {
     RegionId region_id;
     Incarnation incarnation;
     int raft_worker = 0;
@@ -135,6 +136,7 @@ class ApplyWorker final : public env::Stage, private ApplyContext {
     bool is_lent = false;
     // The entry after `applied` has been ingested.
     bool is_next_ingested = false;
+    bool has_events = false;
     std::vector<AppliedEvent> events;
     std::optional<raft::SnapshotMeta> installing;
     std::vector<ApplyTask> held;
@@ -162,12 +164,13 @@ class ApplyWorker final : public env::Stage, private ApplyContext {
   // True: the install worker has the task's group, which keeps the task until then.
   bool HoldIfInstalling(ApplyTask& task);
   void Run(StartApplying& task);
-  void Run(ApplyEntries& task);
+  void Run(ApplyEntries& task) { Apply(GroupOf(task.region_id), task); }
   void Run(SavePosition& task) { Save(GroupOf(task.region_id)); }
   void Run(ApplySnapshot& task);
   void Run(SnapshotApplied& task);
   void Run(EntryIngested& task);
   void Run(StopApplying& task);
+  void Apply(Group& group, ApplyEntries& task);
   // True: the install worker has got the entry's command, which is to be applied afterwards.
   bool MaybeIngest(Group& group, const raft::Entry& entry);
   void SubmitOne(ApplyTask task);
@@ -192,6 +195,7 @@ class ApplyWorker final : public env::Stage, private ApplyContext {
   // Records the latency of a written batch that had waiting callers.
   void MeasureBatch();
   void RunCallbacks();
+  static void AddEvent(Group& group, AppliedEvent event);
   void Report(Group& group, std::unique_ptr<raft::ConfState> installed);
   void SendReports();
 

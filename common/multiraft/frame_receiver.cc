@@ -32,7 +32,7 @@ void FrameReceiver::Receive(const net::Envelope& frame, net::FrameReader& rows,
 
 bool FrameReceiver::TryAcknowledge(const net::Envelope& response) {
   if (present_.rows.empty() || !present_.rows.back().IsAcceptedBy(response)) return false;
-  acknowledgement_.AddToRun(present_id_, present_.rows.size() - 1);
+  Acknowledge();
   return true;
 }
 

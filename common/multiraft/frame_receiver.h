@@ -34,6 +34,8 @@ class FrameReceiver {
   // True: `response` accepts the row that is being stepped, and the acknowledgement replaces it.
   // REQUIRES: it is to be sent when this round's log write is durable.
   bool TryAcknowledge(const net::Envelope& response);
+  // The row that is being stepped is accepted once this round's log write is durable.
+  void Acknowledge() { acknowledgement_.AddToRun(present_id_, present_.rows.size() - 1); }
   void OnCommitted(StoreId by, const net::Run& run);
   void Tick();
 

@@ -8,22 +8,29 @@ namespace flotilla::multiraft {
 
 bool FrameSender::TryAdd(const net::Envelope& envelope) {
   if (!std::holds_alternative<raft::AppendRequest>(envelope.message.body)) return false;
-  const auto [at, is_new] = partners_.try_emplace(envelope.to_store);
+  if (net::FitsRow(envelope)) {
+    Add(envelope.to_store, net::Row(envelope), net::RowBody::Of(envelope));
+    return true;
+  }
+  if (const auto at = partners_.find(envelope.to_store); at != partners_.end())
+    Close(envelope.to_store, at->second);
+  return false;
+}
+
+void FrameSender::Add(StoreId to, const net::Row& row, const net::RowBody& body) {
+  const auto [at, is_new] = partners_.try_emplace(to);
   Partner& partner = at->second;
   if (is_new) partner.first_id = 1 + random_.Uniform(net::kMaxRaftNumber / 2);
-  const bool fits = net::FitsRow(envelope);
-  if (!fits || partner.writer.bytes() >= kMaxFrameBytes) Close(envelope.to_store, partner);
-  if (!fits) return false;
+  if (partner.writer.bytes() >= kMaxFrameBytes) Close(to, partner);
   if (partner.writer.empty()) {
     partner.writer.Begin(
         {net::FrameKind::kAppends, workers_, partner.first_id + partner.frames.size()});
     partner.frames.push_back({.rows = {}, .tick = tick_});
     spare_.Lend(partner.frames.back().rows);
   }
-  partner.writer.AddRow(envelope);
-  partner.frames.back().rows.emplace_back(envelope);
+  partner.writer.AddRow(row, body);
+  partner.frames.back().rows.push_back(row);
   ++partner.rows_since_notice;
-  return true;
 }
 
 void FrameSender::Close(StoreId store, Partner& partner) {
@@ -52,7 +59,7 @@ void FrameSender::OnAcknowledged(StoreId by, const net::Run& run) {
   for (uint64_t row = run.first; row < run.first + run.count; ++row) {
     if (row + 1 < frame.rows.size())
       peers_->Prefetch(frame.rows[row + 1].region_id, /*as_leader=*/true);
-    peers_->StepAcceptance(frame.rows[row].Acceptance(by, self_));
+    peers_->OnAccepted(frame.rows[row], by);
   }
 }
 

@@ -39,7 +39,7 @@ class FramedPeers {
   // Likewise. If so, the peer counts its commit as told.
   virtual bool TryTellCommit(const net::Row& row) = 0;
   virtual void LearnCommit(const net::Row& row) = 0;
-  virtual void StepAcceptance(net::Envelope&& acceptance) = 0;
+  virtual void OnAccepted(const net::Row& row, StoreId by) = 0;
   virtual void Watch(RegionId region_id) = 0;
   virtual void Prefetch(RegionId region_id, bool as_leader) = 0;
 };
@@ -63,6 +63,7 @@ class FrameSender {
 
   // False: the message is to be sent as it is. It will not overtake earlier rows.
   bool TryAdd(const net::Envelope& envelope);
+  void Add(StoreId to, const net::Row& row, const net::RowBody& body);
   void EndRound();
   void OnAcknowledged(StoreId by, const net::Run& run);
   void Tick();

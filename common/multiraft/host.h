@@ -26,7 +26,9 @@
 #include "common/multiraft/lease.h"
 #include "common/multiraft/peer_delegate.h"
 #include "common/multiraft/proposal.h"
+#include "common/multiraft/shown_log.h"
 #include "common/multiraft/state_machine.h"
+#include "common/multiraft/tenant.h"
 #include "common/net/transport.h"
 #include "common/raftlog/log_engine.h"
 #include "flotilla/liveness.pb.h"
@@ -109,18 +111,6 @@ struct HostConfig {
   env::Duration LeaseLength() const { return PromiseLength() * 9 / 10; }
 };
 
-// What the tenant is asked about groups that the host does not have. Called on raft workers.
-class Tenant {
- public:
-  virtual ~Tenant() = default;
-  virtual absl::Status GroupNotFound(RegionId region_id) const = 0;
-  virtual absl::Status Busy() const = 0;
-  // The group's raft worker has stood still for so long that another peer probably leads.
-  virtual absl::Status Stalled(RegionId /*region_id*/) const { return Busy(); }
-  // The tenant may add the group and step the message again.
-  virtual void OnMessageToUnknownGroup(net::Envelope envelope) = 0;
-};
-
 struct GroupSpec {
   RegionId region_id;
   PeerId peer_id;
@@ -137,6 +127,7 @@ struct GroupSpec {
   std::unique_ptr<PeerDelegate> delegate;
   std::unique_ptr<StateMachine> state_machine;
   std::shared_ptr<LeaderLease> lease;
+  std::shared_ptr<ShownLog> shown_log;  // May be null.
 };
 
 // A thread has stalled if it has work, and its steps do not grow.

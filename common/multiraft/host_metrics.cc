@@ -25,6 +25,9 @@ HostMetrics::HostMetrics(metrics::Registry& registry)
       entries_proposed(
           registry.AddCounter("flotilla_raft_entries_proposed_total",
                               "Raft log entries proposed; one entry holds one or more proposals")),
+      entries_on_fast_path(registry.AddCounter(
+          "flotilla_raft_fast_path_entries_total",
+          "Raft log entries that leaders and followers replicated on the fast path")),
       reads_by_lease(registry.AddCounter(
           "flotilla_raft_reads_total",
           "Linearizable reads on raft workers, by leader lease or ReadIndex", {{"by", "lease"}})),

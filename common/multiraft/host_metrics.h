@@ -15,6 +15,7 @@ struct HostMetrics {
   metrics::Counter& proposals_refused;
   metrics::Counter& proposals_expired;
   metrics::Counter& entries_proposed;
+  metrics::Counter& entries_on_fast_path;
   metrics::Counter& reads_by_lease;
   metrics::Counter& reads_by_index;
   metrics::Counter& requests_busy;

@@ -37,20 +37,22 @@ Peer::Peer(GroupSpec spec, PeerEnvironment* environment)
       incarnation_(++environment->last_incarnation),
       env_(environment),
       delegate_(std::move(spec.delegate)),
+      shown_log_(std::move(spec.shown_log)),
       applied_(spec.applied),
       lease_(LeaseOf(spec), environment->config->LeaseLength()),
       reads_(environment->config->election_timeout_ticks / 2) {
   CHECK(delegate_ != nullptr && spec.state_machine != nullptr) << "region " << region_id_;
-  ApplyRoundOf().tasks.push_back(StartApplying{
-      .region_id = region_id_,
-      .incarnation = incarnation_,
-      .raft_worker = static_cast<int>(net::ShardOf(region_id_, env_->config->raft_workers)),
-      .applied = applied_,
-      .state_machine = std::move(spec.state_machine)});
+  env_->ApplyRoundOf(region_id_)
+      .tasks.push_back(StartApplying{
+          .region_id = region_id_,
+          .incarnation = incarnation_,
+          .raft_worker = static_cast<int>(net::ShardOf(region_id_, env_->config->raft_workers)),
+          .applied = applied_,
+          .state_machine = std::move(spec.state_machine)});
   StartNode(spec);
 }
 
-Peer::LoadedLog Peer::LoadLog(const GroupSpec& spec) {
+std::pair<raftlog::GroupState, bool> Peer::LoadLog(const GroupSpec& spec) {
   absl::StatusOr<raftlog::GroupState> stored = env_->logs.engine->Load(region_id_);
   bool is_new = false;
   if (absl::IsNotFound(stored.status())) {
@@ -177,6 +179,7 @@ GroupStatus Peer::Status() const {
 }
 
 void Peer::Touch() {
+  CHECK(!listed_.parked) << "region " << region_id_;
   if (!std::exchange(listed_.touched, true) && !retired_) env_->touched.push_back(this);
 }
 
@@ -269,8 +272,7 @@ void Peer::StepRow(net::Envelope&& append, bool overloaded) {
 
 bool Peer::TryTellCommit(raft::EntryId entry) {
   if (!HasApplied(entry)) return false;
-  commit_.told = std::max(commit_.told, entry.index);
-  if (entry.index == applied_.index) commit_.withheld_bytes = 0;
+  commit_.OnNotice(entry.index, applied_.index);
   return true;
 }
 
@@ -301,9 +303,14 @@ void Peer::OnPersisted(PersistedAppend&& append) {
   if (append.snapshot) {
     // Before the node is notified and returns entries that follow the snapshot.
     proposer_->appended().OnSnapshot(append.snapshot->meta.index);
-    ApplyRoundOf().tasks.push_back(ApplySnapshot{region_id_, std::move(*append.snapshot)});
+    env_->ApplyRoundOf(region_id_)
+        .tasks.push_back(ApplySnapshot{region_id_, std::move(*append.snapshot)});
   }
   node_->OnPersisted(append.token);
+  if (append.is_of_parked_leader) {
+    const raft::EntryId last = append.token.last;
+    node_->Step({peer_id_, peer_id_, last.term, raft::AppendResponse{last.index}}).IgnoreError();
+  }
   for (raft::Message& message : append.to_self) node_->Step(std::move(message)).IgnoreError();
   env_->spare.messages.Return(append.to_self);
   Touch();
@@ -320,7 +327,7 @@ void Peer::OnApplied(GroupApplied&& applied) {
   // from a leader that removes itself and steps down.
   if (!applied.events.empty() && node_->role() == raft::Role::kLeader) {
     node_->TellCommit();
-    commit_.told = std::max(commit_.told, applied.at.index);
+    commit_.OnTold(applied.at.index);
   }
   for (AppliedEvent& event : applied.events) {
     if (event.conf_change) {
@@ -334,7 +341,7 @@ void Peer::OnApplied(GroupApplied&& applied) {
   applied_ = applied.at;
   HandOverBeforeLeavingJoint();
   node_->OnApplied(applied_.index);
-  delegate_->OnProgress(node_->commit(), applied_.index);
+  if (shown_log_ != nullptr) shown_log_->Show(node_->commit(), applied_.index);
   if (listed_.has_reads) reads_.Serve(applied_.index, env_->round.now);
   TellOwedCommit();
   PlanDutiesAfterApply();
@@ -393,10 +400,6 @@ void Peer::ListLog() {
 bool Peer::MaybeUnlistLog() {
   listed_.with_entries = truncator_->has_entries();
   return !listed_.with_entries;
-}
-
-ApplyRound& Peer::ApplyRoundOf() {
-  return env_->round.apply[net::ShardOf(region_id_, env_->round.apply.size())];
 }
 
 }  // namespace flotilla::multiraft

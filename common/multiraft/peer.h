@@ -20,14 +20,18 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <span>
+#include <utility>
 #include <vector>
 
 #include "absl/container/inlined_vector.h"
+#include "common/multiraft/commit_news.h"
 #include "common/multiraft/fitness.h"
 #include "common/multiraft/hibernation.h"
 #include "common/multiraft/host.h"
 #include "common/multiraft/lease.h"
 #include "common/multiraft/log_truncation.h"
+#include "common/multiraft/parked_peer.h"
 #include "common/multiraft/peer_context.h"
 #include "common/multiraft/proposer.h"
 #include "common/multiraft/read_queue.h"
@@ -107,16 +111,18 @@ class alignas(64) Peer final : public PeerHandle {
   // Proposes and asks for what waits, then hands what the node wants done to the round.
   void Advance();
 
- private:
-  struct LoadedLog {
-    raftlog::GroupState state;
-    bool is_new;  // Nothing was stored: the peer has never voted or acknowledged.
-  };
+  // --- Parking (peer_parking.cc). A parked peer gets no other calls. ----------------------------
+  bool is_parked() const { return listed_.parked; }
+  // A cheap part of what TryPark requires.
+  bool IsQuiet() const { return writes_.under_way == 0 && !listed_.has_appended && hibernated(); }
+  bool TryPark(ParkedPeer& parked);
+  void Resume(const ParkedPeer& parked, std::span<WaitingEntry* const> waiting);
 
-  LoadedLog LoadLog(const GroupSpec& spec);
+ private:
+  // The flag says that nothing was stored: the peer has never voted or acknowledged.
+  std::pair<raftlog::GroupState, bool> LoadLog(const GroupSpec& spec);
   void StartNode(const GroupSpec& spec);
   void Touch();
-  ApplyRound& ApplyRoundOf();
   void StartReads();
   void TrimCache();
   void NamePartners();
@@ -154,7 +160,6 @@ class alignas(64) Peer final : public PeerHandle {
   void HandleCommitted(raft::EntryList&& entries);
   void Send(raft::Message&& message);
   bool Outgoing(raft::Message& message, net::Envelope& envelope);
-  void WithholdCommit(Index index, uint64_t bytes);
   Index CommitToSendWith(const raft::AppendRequest& append) const;
   void TellOwedCommit();
   void MaybeLeaderReady();
@@ -176,6 +181,7 @@ class alignas(64) Peer final : public PeerHandle {
   const Incarnation incarnation_;
   PeerEnvironment* const env_;
   const std::unique_ptr<PeerDelegate> delegate_;
+  const std::shared_ptr<ShownLog> shown_log_;
 
   raft::EntryId applied_;
   raft::SoftState soft_state_;
@@ -186,6 +192,7 @@ class alignas(64) Peer final : public PeerHandle {
   struct {
     bool touched = false;
     bool with_entries = false;
+    bool parked = false;
     // False saves a look at the proposer, the queue of reads or the log's fetched entries.
     bool has_proposals = false;
     bool has_appended = false;
@@ -216,15 +223,8 @@ class alignas(64) Peer final : public PeerHandle {
     uint32_t withheld = 0;
     env::Instant promised_until = env::Instant::min();
   } ticks_;
-  // As leader.
-  struct {
-    // Followers should know that this index is committed before the next heartbeat: a read waits
-    // for it there, or it holds more than data.
-    Index owed;
-    Index told;  // This commit index was sent to all followers.
-    Index due;   // Appends carry the commit index up to here; heartbeats tell the rest.
-    uint64_t withheld_bytes = 0;  // The size of the entries whose commit waits for a heartbeat.
-  } commit_;
+  CommitNews commit_;
+  Index owed_commit_;  // A follower's read waits for the news that this is committed.
   MessageCounts messages_sent_ = {};
 
   // These exist from StartNode on. Each begins with what an append needs of it.

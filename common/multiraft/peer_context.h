@@ -24,8 +24,10 @@
 #include "common/multiraft/host_metrics.h"
 #include "common/multiraft/peer_message.h"
 #include "common/multiraft/session_book.h"
+#include "common/multiraft/tenant.h"
 #include "common/multiraft/tick_schedule.h"
 #include "common/net/envelope.h"
+#include "common/net/region_shard.h"
 #include "common/raft/raw_node.h"
 #include "common/raftlog/entry_cache.h"
 #include "common/raftlog/group_log.h"
@@ -34,6 +36,9 @@
 namespace flotilla::multiraft {
 
 class Peer;
+
+// After so much was committed, a hibernated peer does not wait a second to truncate its log.
+inline constexpr uint64_t kBytesUntilDuties = 64 << 10;
 
 // What one round of a raft worker collects from all the peers that it touched, to hand it on in one
 // piece: one log write, one apply round a worker.
@@ -139,6 +144,15 @@ struct PeerEnvironment {
     CommandFrameBuilder frame;
   } spare;
 
+  ApplyRound& ApplyRoundOf(RegionId region_id) {
+    return round.apply[net::ShardOf(region_id, round.apply.size())];
+  }
+  // The entry has just been committed.
+  void MeasureCommit(PendingEntry& pending) {
+    commit_time = round.now - pending.since;
+    metrics->commit_seconds.Observe(env::Seconds(commit_time));
+    pending.proposed = std::exchange(pending.since, round.now);
+  }
   bool IsLogStalled() const {
     return health.handicap != nullptr && health.handicap->is_log_stalled;
   }

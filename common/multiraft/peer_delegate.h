@@ -96,8 +96,6 @@ class PeerDelegate {
   virtual void OnLeaderReady(Term term) = 0;
   // An effect of an applied command, in log order and visible; also while the group is removed.
   virtual void OnApplied(std::unique_ptr<AppliedEffect> effect) = 0;
-  // More entries were applied.
-  virtual void OnProgress(Index /*commit*/, Index /*applied*/) {}
   virtual void OnConfChanged(const raft::ConfState& conf_state) = 0;
   // Does the tenant allow the group to hibernate? Called on each member, and again with each
   // OnTick.
@@ -106,9 +104,10 @@ class PeerDelegate {
   // election timeout ago.
   virtual void OnWake() {}
   // After each tick of the group. While it is hibernated, only at NextTick, which is asked again
-  // after a write, and within a second after any other use.
+  // after a write if that could make it earlier, and within a second after any other use.
   virtual void OnTick() = 0;
   virtual env::Instant NextTick() const { return env::Instant::max(); }
+  virtual bool WouldWriteAdvanceTick() const { return false; }
   // The group is removed from the host; no more calls.
   virtual void OnStop() = 0;
 };

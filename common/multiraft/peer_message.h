@@ -112,6 +112,8 @@ struct PersistedAppend {
   std::unique_ptr<raft::Snapshot> snapshot;
   // What the append promised the node itself.
   std::vector<raft::Message> to_self;
+  // Its own AppendResponse is not in `to_self`.
+  bool is_of_parked_leader = false;
 };
 // From the log writer: the appends of one round are durable.
 struct Persisted {

@@ -92,6 +92,7 @@ void Peer::OnRoleChanged() {
   soft_state_ = now;
   term_ = node_->term();
   commit_ = {};
+  owed_commit_ = Index();
   delegate_->OnRoleChange(soft_state_, term_);
 }
 
@@ -237,7 +238,7 @@ void Peer::SendWhenDurable(raft::Message&& message) {
 }
 
 void Peer::HandleCommitted(raft::EntryList&& entries) {
-  ApplyRound& round = ApplyRoundOf();
+  ApplyRound& round = env_->ApplyRoundOf(region_id_);
   auto& task = std::get<ApplyEntries>(round.tasks.emplace_back(std::in_place_type<ApplyEntries>));
   task.region_id = region_id_;
   task.entries = std::move(entries);
@@ -247,14 +248,14 @@ void Peer::HandleCommitted(raft::EntryList&& entries) {
     task.bytes += entry.data.size() + sizeof(raft::Entry);
     if (!listed_.has_appended) continue;
     if (auto pending = proposer_->appended().TakeCommitted({entry.term, entry.index})) {
-      env_->commit_time = env_->round.now - pending->since;
-      env_->metrics->commit_seconds.Observe(env::Seconds(env_->commit_time));
-      pending->proposed = std::exchange(pending->since, env_->round.now);
-      task.pending.push_back(*std::move(pending));
+      env_->MeasureCommit(task.pending.emplace_back(*std::move(pending)));
     }
   }
   listed_.has_appended = listed_.has_appended && !proposer_->appended().empty();
-  if (node_->role() == raft::Role::kLeader) WithholdCommit(task.entries.back().index, task.bytes);
+  if (node_->role() == raft::Role::kLeader) {
+    commit_.Withhold(task.entries.back().index, task.bytes, env_->config->max_withheld_bytes,
+                     env_->withheld_bytes);
+  }
   ticks_.committed_bytes += task.bytes;
   round.bytes += task.bytes;
 }
@@ -266,14 +267,13 @@ bool Peer::Outgoing(raft::Message& message, net::Envelope& envelope) {
   } else if (auto* heartbeat = std::get_if<raft::Heartbeat>(&message.body)) {
     heartbeat->commit = std::min(heartbeat->commit, applied_.index);
     envelope.log_needed_from = truncator_->UpdateNeededFrom();
-    commit_.due = std::max(commit_.due, applied_.index);
-    commit_.withheld_bytes = 0;
+    commit_.Release(applied_.index);
   } else if (auto* request = std::get_if<raft::VoteRequest>(&message.body)) {
     if (request->commit.index > applied_.index) request->commit = applied_;
   } else if (auto* response = std::get_if<raft::VoteResponse>(&message.body)) {
     if (response->commit.index > applied_.index) response->commit = applied_;
   } else if (const auto* read = std::get_if<raft::ReadIndexResponse>(&message.body)) {
-    commit_.owed = std::max(commit_.owed, read->index);
+    owed_commit_ = std::max(owed_commit_, read->index);
   } else if (std::holds_alternative<raft::HeartbeatResponse>(message.body)) {
     envelope.lease_ms = static_cast<uint32_t>(env::Millis(lease_.length()));
   }
@@ -313,31 +313,17 @@ void Peer::Send(raft::Message&& message) {
   if (carries_snapshot) truncator_->OnSnapshotSent(to, true);
 }
 
-// No client waits until a follower has applied a write. If it applies many at once, they share an
-// applied position and a sorted write to the engine. The limits keep that from delaying the groups
-// which the follower's store leads.
-void Peer::WithholdCommit(Index index, uint64_t bytes) {
-  const uint64_t max = env_->config->max_withheld_bytes;
-  if (commit_.withheld_bytes + bytes <= max && env_->withheld_bytes + bytes <= 4 * max) {
-    commit_.withheld_bytes += bytes;
-    env_->withheld_bytes += bytes;
-    return;
-  }
-  commit_.due = index;
-  commit_.withheld_bytes = 0;
-}
-
 // An append without entries is sent to tell the commit index. One with a change of members must
 // tell that the previous change is committed (DeferCommit).
 Index Peer::CommitToSendWith(const raft::AppendRequest& append) const {
   if (append.entries.empty() || HoldsConfChange(append.entries)) return applied_.index;
-  return std::min(applied_.index, std::max({commit_.due, commit_.told, commit_.owed}));
+  return std::min(applied_.index, std::max(commit_.due(), owed_commit_));
 }
 
 // A follower whose read waits for a commit index gets it as soon as it is applied here.
 void Peer::TellOwedCommit() {
-  if (commit_.owed <= commit_.told || applied_.index < commit_.owed) return;
-  commit_.told = commit_.owed;
+  if (owed_commit_ <= commit_.told() || applied_.index < owed_commit_) return;
+  commit_.OnTold(owed_commit_);
   node_->TellCommit();
 }
 

@@ -7,12 +7,6 @@
 #include "common/raft/membership.h"
 
 namespace flotilla::multiraft {
-namespace {
-
-// After so much, a hibernated peer does not wait a second to truncate its log.
-constexpr uint64_t kBytesUntilDuties = 64 << 10;
-
-}  // namespace
 
 void Peer::Tick() {
   env_->schedule.Remove(ticks_.ticket);
@@ -84,10 +78,9 @@ void Peer::TickHibernated() {
 
 // What a heartbeat would have told goes with the next append, or else with an empty one.
 void Peer::TellCommitWithoutHeartbeats() {
-  commit_.due = std::max(commit_.due, applied_.index);
-  commit_.withheld_bytes = 0;
-  if (commit_.told >= applied_.index || !hibernation_->HaveWritesPaused()) return;
-  commit_.told = applied_.index;
+  commit_.Release(applied_.index);
+  if (commit_.told() >= applied_.index || !hibernation_->HaveWritesPaused()) return;
+  commit_.OnTold(applied_.index);
   node_->TellCommit();
 }
 
@@ -109,7 +102,7 @@ uint64_t Peer::NextTick() const {
   const uint64_t now = env_->schedule.now();
   if (!reads_.empty()) return now + 1;
   const bool has_writes = !proposer_->empty() || (soft_state_.role == raft::Role::kLeader &&
-                                                  commit_.told < node_->last_index());
+                                                  commit_.told() < node_->last_index());
   return std::min(ticks_.duties_at, has_writes ? now + env_->config->heartbeat_ticks : UINT64_MAX);
 }
 
@@ -152,7 +145,7 @@ void Peer::Wake() {
   TickNode(awakening->ticks);
   ticks_.duties_at = 0;
   if (was_hibernated && writes_.unsaved != Index())
-    ApplyRoundOf().tasks.push_back(SavePosition{region_id_});
+    env_->ApplyRoundOf(region_id_).tasks.push_back(SavePosition{region_id_});
   TickBy(env_->schedule.now() + 1);
   Touch();
 }

@@ -12,7 +12,7 @@ ProposalGatherer::~ProposalGatherer() {
 }
 
 void ProposalGatherer::MaybeRelease(env::Instant now, env::Duration commit_time,
-                                    absl::FunctionRef<void(ProposeRequest&)> propose) {
+                                    absl::FunctionRef<void(std::span<ProposeRequest>)> propose) {
   if (waiting_.empty() || (now < not_before_ && waiting_.size() < kEnough)) return;
   const auto is_other_group = [first = waiting_.front().region_id](const ProposeRequest& request) {
     return request.region_id != first;
@@ -20,7 +20,7 @@ void ProposalGatherer::MaybeRelease(env::Instant now, env::Duration commit_time,
   const bool is_loaded =
       waiting_.size() >= many_ && std::any_of(waiting_.begin(), waiting_.end(), is_other_group);
   not_before_ = is_loaded ? now + std::min(2 * commit_time, max_wait_) : now;
-  for (ProposeRequest& request : waiting_) propose(request);
+  propose(waiting_);
   waiting_.clear();
 }
 

@@ -12,6 +12,7 @@
 
 #include <cstddef>
 #include <optional>
+#include <span>
 #include <vector>
 
 #include "absl/functional/function_ref.h"
@@ -36,7 +37,7 @@ class ProposalGatherer {
   // Passes all that wait to `propose` in order, if their time has come. `commit_time`: how long a
   // recent entry took to be committed.
   void MaybeRelease(env::Instant now, env::Duration commit_time,
-                    absl::FunctionRef<void(ProposeRequest&)> propose);
+                    absl::FunctionRef<void(std::span<ProposeRequest>)> propose);
   // When MaybeRelease must be called again.
   std::optional<env::Instant> deadline() const {
     return waiting_.empty() ? std::nullopt : std::optional(not_before_);

@@ -35,8 +35,12 @@ RaftWorker::RaftWorker(int number, WorkerInbox* inbox, WorkerSinks sinks,
   env_.round.apply.resize(sinks_.apply_workers.size());
 }
 
-// Each peer would search the list for itself.
-RaftWorker::~RaftWorker() { env_.with_entries.clear(); }
+RaftWorker::~RaftWorker() {
+  // Only the peers answer their proposals.
+  for (Peer* peer : in_order_) Resumed(*peer);
+  // Each peer would search the list for itself.
+  env_.with_entries.clear();
+}
 
 bool RaftWorker::RunOnce() {
   inbox_->TakeAll(taken_);
@@ -61,6 +65,7 @@ bool RaftWorker::RunOnce() {
   for (size_t i = 0; i < env_.touched.size(); ++i) {
     if (env_.touched[i] != nullptr) env_.touched[i]->Advance();
   }
+  ParkQuietPeers();
   env_.touched.clear();
   Flush();
   if (fetched_bytes_ > 0) env_.logs.fetcher->Release(std::exchange(fetched_bytes_, 0));
@@ -77,19 +82,33 @@ void RaftWorker::SendDelayedResponses() {
 }
 
 void RaftWorker::ProposeGathered() {
-  bool is_first = true;
-  gatherer_.MaybeRelease(env_.round.now, env_.commit_time, [&](ProposeRequest& request) {
-    if (std::exchange(is_first, false)) {
-      env_.metrics->propose_seconds.Observe(env::Seconds(env_.round.now - request.proposal.came));
+  gatherer_.MaybeRelease(env_.round.now, env_.commit_time, [&](std::span<ProposeRequest> requests) {
+    const env::Instant first_came = requests.front().proposal.came;
+    env_.metrics->propose_seconds.Observe(env::Seconds(env_.round.now - first_came));
+    if (!IsBehind(1)) fast_path_.Propose(requests, [this](RegionId id) { return FindParked(id); });
+    for (ProposeRequest& request : requests) {
+      if (request.region_id != RegionId()) Propose(request);
     }
-    Propose(request);
   });
+}
+
+void RaftWorker::ParkQuietPeers() {
+  for (const Peer* peer : env_.touched) {
+    if (peer != nullptr && peer->IsQuiet()) to_park_.push_back(peer->region_id());
+  }
+  for (const RegionId region_id : to_park_) {
+    const auto it = peers_.find(region_id);
+    if (it != peers_.end() && it->second.parked == nullptr)
+      it->second.parked = fast_path_.MaybePark(*it->second.peer);
+  }
+  to_park_.clear();
 }
 
 // Submit to the log writer first. What an applied entry writes to another group's log must not be
 // durable before this group's commit of that entry is (Peer::DeferCommit).
 void RaftWorker::Flush() {
   frame_sender_.EndRound();
+  fast_path_.Account();
   const auto count = [](metrics::Counter& counter, uint64_t& number) {
     if (number > 0) counter.Increment(static_cast<double>(std::exchange(number, 0)));
   };
@@ -121,7 +140,18 @@ void RaftWorker::SubmitLogWrite() {
   sinks_.log_writer->Submit(std::move(write));
 }
 
-Peer* RaftWorker::Find(RegionId region_id, Incarnation incarnation) const {
+Peer* RaftWorker::Find(RegionId region_id) {
+  const auto it = peers_.find(region_id);
+  if (it == peers_.end()) return nullptr;
+  Slot& slot = it->second;
+  if (slot.parked != nullptr) {
+    fast_path_.Resume(*slot.peer, std::move(slot.parked));
+    to_park_.push_back(region_id);
+  }
+  return slot.peer.get();
+}
+
+Peer* RaftWorker::Find(RegionId region_id, Incarnation incarnation) {
   Peer* peer = Find(region_id);
   return peer != nullptr && peer->incarnation() == incarnation ? peer : nullptr;
 }
@@ -191,15 +221,14 @@ void RaftWorker::Handle(StopGroup& message) {
     FinishStop(region_id, std::move(request));
     return;
   }
-  Peer* peer = it->second.peer.get();
+  Peer* peer = &Resumed(*it->second.peer);
   std::replace(env_.touched.begin(), env_.touched.end(), peer, static_cast<Peer*>(nullptr));
   in_order_.erase(std::find(in_order_.begin(), in_order_.end(), peer));
   request.peer = std::move(it->second.peer);
   peers_.erase(it);
   peer->Retire();
   // The log is cleared only when no entry of the group is under way to the data any more.
-  env_.round.apply[net::ShardOf(region_id, env_.round.apply.size())].tasks.push_back(
-      StopApplying{region_id, request.clear_log});
+  env_.ApplyRoundOf(region_id).tasks.push_back(StopApplying{region_id, request.clear_log});
   stopping_.emplace(region_id, std::move(request));
 }
 
@@ -247,8 +276,9 @@ void RaftWorker::TruncateLogs() {
   const bool is_tight = env_.schedule.now() % env_.duty_ticks == 0 &&
                         env_.logs.usage->bytes() > env_.config->max_total_log_bytes / 2;
   if (!has_flushed && !is_tight) return;
-  std::erase_if(env_.with_entries, [has_flushed](Peer* peer) {
-    has_flushed ? peer->truncator().TruncateBeforeFlush() : peer->truncator().MaybeTruncate();
+  std::erase_if(env_.with_entries, [this, has_flushed](Peer* peer) {
+    LogTruncator& truncator = Resumed(*peer).truncator();
+    has_flushed ? truncator.TruncateBeforeFlush() : truncator.MaybeTruncate();
     return peer->MaybeUnlistLog();
   });
 }
@@ -266,7 +296,9 @@ void RaftWorker::Handle(UnreachableReport& message) {
 
 void RaftWorker::ReportUnreachableStores() {
   for (StoreId store_id : unreachable_) {
-    for (Peer* peer : in_order_) peer->ReportUnreachable(store_id);
+    for (Peer* peer : in_order_) {
+      if (!peer->is_parked()) peer->ReportUnreachable(store_id);
+    }
   }
   unreachable_.clear();
 }
@@ -304,7 +336,7 @@ void RaftWorker::Handle(TickAll&) {
   frame_sender_.Tick();
   frame_receiver_.Tick();
   if (env_.health.handicap != nullptr) {
-    for (Peer* peer : in_order_) peer->MaybeResign();
+    for (Peer* peer : in_order_) Resumed(*peer).MaybeResign();
   }
   TickInTurn();
   // The gauge is the sum over all workers.
@@ -318,7 +350,7 @@ void RaftWorker::FollowSessions() {
     if (Peer* peer = Find(departure.region_id)) peer->OnDeparture(departure);
   });
   if (!have_changed) return;
-  for (Peer* peer : in_order_) peer->OnSessionsChanged();
+  for (Peer* peer : in_order_) Resumed(*peer).OnSessionsChanged();
 }
 
 // Where more heartbeats leave at once than a receiver has room for, those of the groups that are
@@ -328,13 +360,15 @@ void RaftWorker::FollowSessions() {
 void RaftWorker::TickInTurn() {
   constexpr double kGoldenSection = 0.6180339887498949;
   env_.schedule.Advance(kGoldenSection / env_.config->heartbeat_ticks,
-                        [](Peer& peer) { peer.Tick(); });
+                        [this](Peer& peer) { Resumed(peer).Tick(); });
 }
 
 void RaftWorker::Handle(Persisted& message) {
   for (PersistedAppend& append : message.appends) {
     if (const PersistedAppend* next = std::next(&append); &append != &message.appends.back())
       Prefetch(next->region_id, /*as_leader=*/!next->to_self.empty());
+    ParkedPeer* const parked = FindParked(append.region_id);
+    if (parked != nullptr && fast_path_.TryPersisted(*parked, append)) continue;
     if (Peer* peer = Find(append.region_id, append.incarnation)) {
       peer->OnPersisted(std::move(append));
     }
@@ -351,6 +385,8 @@ void RaftWorker::Handle(AppliedGroups& message) {
   for (GroupApplied& applied : message.groups) {
     if (&applied != &message.groups.back())
       Prefetch(std::next(&applied)->region_id, /*as_leader=*/false);
+    ParkedPeer* const parked = FindParked(applied.region_id);
+    if (parked != nullptr && fast_path_.TryApplied(*parked, applied)) continue;
     if (Peer* peer = Find(applied.region_id, applied.incarnation)) {
       peer->OnApplied(std::move(applied));
     } else if (const auto it = stopping_.find(applied.region_id);

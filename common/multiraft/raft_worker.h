@@ -20,6 +20,7 @@
 #include "common/env/clock.h"
 #include "common/env/stage.h"
 #include "common/multiraft/apply_worker.h"
+#include "common/multiraft/fast_path.h"
 #include "common/multiraft/peer.h"
 #include "common/multiraft/peer_message.h"
 #include "common/multiraft/proposal_gatherer.h"
@@ -62,6 +63,8 @@ class RaftWorker final : public env::Stage, private FramedPeers {
     std::unique_ptr<Peer> peer;
     // The peer's, so that both can be loaded into the CPU's cache at once.
     const PeerDelegate* delegate = nullptr;
+    // Unless this is null, it stands for the peer.
+    std::unique_ptr<ParkedPeer> parked = nullptr;
   };
 
   void Handle(ProposeRequest& message);
@@ -88,18 +91,22 @@ class RaftWorker final : public env::Stage, private FramedPeers {
   bool HasApplied(const net::Row& row) override;
   bool TryTellCommit(const net::Row& row) override;
   void LearnCommit(const net::Row& row) override;
-  void StepAcceptance(net::Envelope&& acceptance) override;
+  void OnAccepted(const net::Row& row, StoreId by) override;
   void Watch(RegionId region_id) override;
   void Prefetch(RegionId region_id, bool as_leader) override;
 
   void OnMessageToAbsent(net::Envelope&& envelope);
-  // Null when the group is not here.
-  Peer* Find(RegionId region_id) const {
-    const auto it = peers_.find(region_id);
-    return it == peers_.end() ? nullptr : it->second.peer.get();
-  }
+  // Null when the group is not here. A parked peer is resumed.
+  Peer* Find(RegionId region_id);
   // The peer that the completion belongs to; null when it left meanwhile.
-  Peer* Find(RegionId region_id, Incarnation incarnation) const;
+  Peer* Find(RegionId region_id, Incarnation incarnation);
+  // Null unless the group is parked.
+  ParkedPeer* FindParked(RegionId region_id) const {
+    const auto it = peers_.find(region_id);
+    return it == peers_.end() ? nullptr : it->second.parked.get();
+  }
+  Peer& Resumed(Peer& peer) { return peer.is_parked() ? *Find(peer.region_id()) : peer; }
+  void ParkQuietPeers();
   // True if the apply queue or the log write queue exceeds `times` its limit.
   bool IsBehind(uint64_t times) const;
   void SendDelayedResponses();
@@ -123,6 +130,9 @@ class RaftWorker final : public env::Stage, private FramedPeers {
   PeerEnvironment env_;
   FrameSender frame_sender_;
   FrameReceiver frame_receiver_{this, &env_.round.after_durable};
+  FastPath fast_path_{&env_};
+  // The groups that may be parked at the end of this round.
+  std::vector<RegionId> to_park_;
   std::vector<PeerMessage> taken_;
   ProposalGatherer gatherer_;
   RegionId last_proposed_;

@@ -15,6 +15,8 @@ void RaftWorker::OnFrame(const net::Envelope& frame) {
   switch (reader.head().kind) {
     case net::FrameKind::kAppends:
       frame_receiver_.Receive(frame, reader, [this, overloaded = IsBehind(2)](net::Envelope& row) {
+        ParkedPeer* const parked = FindParked(row.region_id);
+        if (parked != nullptr && !overloaded && fast_path_.TryAppend(*parked, row)) return;
         if (Peer* peer = Find(row.region_id)) {
           peer->StepRow(std::move(row), overloaded);
         } else if (net::ShardOf(row.region_id, env_.config->raft_workers) == number_) {
@@ -37,22 +39,33 @@ void RaftWorker::OnFrame(const net::Envelope& frame) {
 }
 
 bool RaftWorker::HasApplied(const net::Row& row) {
+  if (const ParkedPeer* parked = FindParked(row.region_id))
+    return parked->node.HasApplied(row.last);
   const Peer* const peer = Find(row.region_id);
   return peer != nullptr && peer->HasApplied(row.last);
 }
 
 bool RaftWorker::TryTellCommit(const net::Row& row) {
+  if (ParkedPeer* parked = FindParked(row.region_id)) {
+    if (!parked->node.HasApplied(row.last)) return false;
+    parked->commit.OnNotice(row.last.index, parked->node.applied());
+    return true;
+  }
   Peer* const peer = Find(row.region_id);
   return peer != nullptr && peer->TryTellCommit(row.last);
 }
 
 void RaftWorker::LearnCommit(const net::Row& row) {
+  ParkedPeer* const parked = FindParked(row.region_id);
+  if (parked != nullptr && fast_path_.TryLearnCommit(*parked, row)) return;
   if (Peer* peer = Find(row.region_id)) peer->LearnCommit(row.last);
 }
 
-void RaftWorker::StepAcceptance(net::Envelope&& acceptance) {
-  if (Peer* peer = Find(acceptance.region_id))
-    peer->Step(std::move(acceptance), /*overloaded=*/false);
+void RaftWorker::OnAccepted(const net::Row& row, StoreId by) {
+  ParkedPeer* const parked = FindParked(row.region_id);
+  if (parked != nullptr && fast_path_.TryAcknowledge(*parked, row)) return;
+  if (Peer* peer = Find(row.region_id))
+    peer->Step(row.Acceptance(by, env_.config->store_id), /*overloaded=*/false);
 }
 
 void Peer::Prefetch() const {
@@ -71,6 +84,8 @@ void RaftWorker::Prefetch(RegionId region_id, bool as_leader) {
   constexpr size_t kHotBytesOfDelegate = 256;
   const auto found = peers_.find(region_id);
   if (found == peers_.end()) return;
+  if (const ParkedPeer* parked = found->second.parked.get())
+    return flotilla::Prefetch(parked, ParkedPeer::kHotBytes);
   flotilla::Prefetch(found->second.delegate, kHotBytesOfDelegate);
   found->second.peer->Prefetch();
   if (as_leader) found->second.peer->PrefetchLeadership();

@@ -42,6 +42,11 @@ Envelope Row::Acceptance(StoreId follower, StoreId leader) const {
           .message = {to, from, last.term, raft::AppendResponse{last.index}}};
 }
 
+RowBody RowBody::Of(const Envelope& append) {
+  const auto& request = std::get<raft::AppendRequest>(append.message.body);
+  return {request.prev, request.commit, {request.entries.data(), request.entries.size()}};
+}
+
 bool FitsRow(const Envelope& envelope) {
   const auto* const append = std::get_if<raft::AppendRequest>(&envelope.message.body);
   if (append == nullptr || append->entries.empty() || !HasOnlyItsMessage(envelope)) return false;
@@ -60,16 +65,13 @@ void FrameWriter::Begin(const FrameHead& head) {
   PutVarints(bytes_, static_cast<uint64_t>(head.kind), head.workers, head.id);
 }
 
-void FrameWriter::AddRow(const Envelope& append) {
-  const raft::Message& message = append.message;
-  const auto& request = std::get<raft::AppendRequest>(message.body);
-  PutVarints(rows_, append.region_id.value(), append.epoch.conf_ver, append.epoch.version,
-             message.from.value(), message.to.value(), message.term.value(),
-             request.prev.term.value(), request.prev.index.value(), request.commit.value(),
-             uint64_t{request.entries.size()});
-  for (const raft::Entry& entry : request.entries) {
+void FrameWriter::AddRow(const Row& row, const RowBody& body) {
+  PutVarints(rows_, row.region_id.value(), row.epoch.conf_ver, row.epoch.version, row.from.value(),
+             row.to.value(), row.last.term.value(), body.prev.term.value(), body.prev.index.value(),
+             body.commit.value(), uint64_t{body.entries.size()});
+  for (const raft::Entry& entry : body.entries) {
     PutVarint64(rows_, entry.data.size());
-    AppendStored(data_, append.region_id, entry);
+    AppendStored(data_, row.region_id, entry);
   }
   ++row_count_;
 }

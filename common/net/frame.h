@@ -13,6 +13,7 @@
 #define FLOTILLA_COMMON_NET_FRAME_H_
 
 #include <cstdint>
+#include <span>
 #include <string>
 #include <string_view>
 
@@ -46,6 +47,8 @@ struct Run {
 struct Row {
   // REQUIRES: FitsRow(append).
   explicit Row(const Envelope& append);
+  Row(RegionId region_id, Epoch epoch, PeerId from, PeerId to, raft::EntryId last)
+      : region_id(region_id), epoch(epoch), from(from), to(to), last(last) {}
 
   // Whether `response` says that the row was accepted, and nothing else.
   bool IsAcceptedBy(const Envelope& response) const;
@@ -59,6 +62,16 @@ struct Row {
   raft::EntryId last;
 };
 
+// The rest of a row's append.
+struct RowBody {
+  // REQUIRES: FitsRow(append).
+  static RowBody Of(const Envelope& append);
+
+  raft::EntryId prev;
+  Index commit;
+  std::span<const raft::Entry> entries;
+};
+
 // Larger appends gain nothing from a frame, which would copy them once more.
 inline constexpr size_t kMaxRowBytes = 32 << 10;
 
@@ -68,8 +81,7 @@ class FrameWriter {
  public:
   // It keeps the storage of the previous frame.
   void Begin(const FrameHead& head);
-  // REQUIRES: FitsRow(append).
-  void AddRow(const Envelope& append);
+  void AddRow(const Row& row, const RowBody& body);
   // Names a row of an earlier frame, by a longer run if that is possible.
   void AddToRun(uint64_t frame, uint64_t row);
 

@@ -9,6 +9,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <vector>
 
 #include "absl/container/inlined_vector.h"
@@ -21,6 +22,17 @@ enum class VoteResult : uint8_t { kPending, kLost, kWon };
 // What an empty half has acknowledged: it sets no limit.
 inline constexpr uint64_t kUnlimitedQuorum = UINT64_MAX;
 
+// The largest value that a majority of `values` has reached. It reorders them. REQUIRES: some.
+inline uint64_t MajorityValue(std::span<uint64_t> values) {
+  // Nearly all groups have three voters, for which the general selection is slow.
+  if (values.size() == 3)
+    return std::clamp(values[0], std::min(values[1], values[2]), std::max(values[1], values[2]));
+  // With the greatest first, the value at position size / 2 is reached by size / 2 + 1 voters.
+  auto median = values.begin() + static_cast<ptrdiff_t>(values.size() / 2);
+  std::nth_element(values.begin(), median, values.end(), std::greater<>());
+  return *median;
+}
+
 // The largest value that a majority of `voters` has acknowledged. `acked(PeerId)` yields an
 // optional number; a voter without one counts as 0.
 template <typename Acked>
@@ -31,13 +43,7 @@ uint64_t MajorityAcked(const std::vector<PeerId>& voters, const Acked& acked) {
     std::optional<uint64_t> value = acked(voter);
     values.push_back(value.value_or(0));
   }
-  // Nearly all groups have three voters, for which the general selection is slow.
-  if (values.size() == 3)
-    return std::clamp(values[0], std::min(values[1], values[2]), std::max(values[1], values[2]));
-  // With the greatest first, the value at position size / 2 is reached by size / 2 + 1 voters.
-  auto median = values.begin() + static_cast<ptrdiff_t>(values.size() / 2);
-  std::nth_element(values.begin(), median, values.end(), std::greater<>());
-  return *median;
+  return MajorityValue({values.data(), values.size()});
 }
 
 template <typename Acked>

@@ -3,7 +3,7 @@
 //
 // raft.cc holds terms, ticks and changes of role; raft_election.cc votes; raft_replication.cc
 // appends, heartbeats and snapshots; raft_membership.cc proposals and changes of membership;
-// raft_read.cc linearizable reads.
+// raft_read.cc linearizable reads; raft_parking.cc the exchange with a ParkedNode.
 #ifndef FLOTILLA_COMMON_RAFT_RAFT_H_
 #define FLOTILLA_COMMON_RAFT_RAFT_H_
 
@@ -17,6 +17,7 @@
 #include "common/raft/config.h"
 #include "common/raft/membership.h"
 #include "common/raft/node_status.h"
+#include "common/raft/parked_node.h"
 #include "common/raft/raft_log.h"
 #include "common/raft/role.h"
 #include "common/raft/types.h"
@@ -59,6 +60,9 @@ class Raft {
   void OnPersisted(const PersistToken& token);
   void OnApplied(Index index);
   ConfState ApplyConfChange(const ConfChange& change, Index index);
+  bool MayPark() const;
+  ParkedNode Park() const;
+  void Resume(const ParkedNode& parked, EntryList&& waiting);
   void SetRandomizedElectionTimeout(uint32_t ticks) { randomized_timeout_ticks_ = ticks; }
 
   // --- Outputs ---

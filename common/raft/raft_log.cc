@@ -152,6 +152,14 @@ void RaftLog::Restore(const Snapshot& snapshot) {
   unstable_.Restore(snapshot);
 }
 
+void RaftLog::SkipTo(EntryId last, Index applied) {
+  CHECK_EQ(applied_, last_index());
+  unstable_ = UnstableLog(last.index + 1);
+  stable_ = last;
+  committed_ = applying_ = last.index;
+  applied_ = applied;
+}
+
 void RaftLog::StableTo(EntryId id) {
   if (unstable_.StableTo(id)) stable_ = id;
 }

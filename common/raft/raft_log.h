@@ -62,6 +62,9 @@ class RaftLog {
   // the log now equals the leader's.
   std::optional<Index> MaybeAppend(EntryId prev, EntryList&& entries, Index leader_commit);
   void Restore(const Snapshot& snapshot);
+  // The log has grown to `last`, which is durable, committed and handed out. REQUIRES: all that it
+  // had before is applied.
+  void SkipTo(EntryId last, Index applied);
 
   // --- Committing ---
   Index committed() const { return committed_; }

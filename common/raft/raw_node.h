@@ -114,6 +114,21 @@ class RawNode {
   // configuration is the snapshot's already.
   ConfState ApplyConfChange(const ConfChange& change, Index index);
 
+  // --- Parking (parked_node.h) ------------------------------------------------------------------
+  // The whole log is applied, and a leader's followers have it. A leader with learners, or with
+  // more followers than a ParkedNode holds, cannot be parked.
+  bool MayPark() const { return raft_.MayPark() && !HasReady(); }
+  // The node gets no calls until Resume. REQUIRES: MayPark().
+  ParkedNode Park() const { return raft_.Park(); }
+  // The node continues as if it had handed out the entries up to parked.appliable() to be applied,
+  // and `waiting`, which are those after them, to be sent and written. The completions that are
+  // still due are reported to it, on a leader with its own AppendResponses. REQUIRES: the LogReader
+  // has what is durable.
+  void Resume(const ParkedNode& parked, EntryList&& waiting) {
+    raft_.Resume(parked, std::move(waiting));
+    told_hard_state_ = raft_.hard_state();
+  }
+
   // --- Views ------------------------------------------------------------------------------------
   NodeStatus Status() const;
   Term term() const { return raft_.term(); }

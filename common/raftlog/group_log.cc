@@ -101,6 +101,15 @@ void GroupLog::OnPersisted(const raft::PersistToken& token) {
   Account();
 }
 
+void GroupLog::SkipTo(Index last, uint64_t bytes) {
+  CHECK(pending_.empty() && last >= last_.index) << "region " << region_id_;
+  cached_.Drop();
+  last_.index = last;
+  bytes_ += bytes;
+  accounted_ = footprint();
+  accounted_entries_ = entry_count();
+}
+
 absl::StatusOr<LogChange> GroupLog::Truncate(Index index) {
   CHECK(index > truncated_.index && index <= last_.index)
       << "region " << region_id_ << ": truncation to " << index << " of (" << truncated_.index

@@ -68,6 +68,10 @@ class GroupLog final : public raft::LogReader {
   // The oldest submitted append is durable; `token` is its token.
   void OnPersisted(const raft::PersistToken& token);
 
+  // Entries of the last one's term, up to `last` and with so many bytes, have become durable
+  // without these calls, and are in the usage already. REQUIRES: no append is under way.
+  void SkipTo(Index last, uint64_t bytes);
+
   // Forgets the entries up to and including `index` and returns the change to submit. Reads see it
   // at once. REQUIRES: truncated().index < index <= last_index(), and the data of everything up to
   // `index` are durable.

@@ -85,6 +85,7 @@ void RegionManager::AddGroup(const RegionViewPtr& view, raft::EntryId applied, b
   spec.init_log_if_absent = applied == kInitialPosition;
   spec.campaign_at_start = campaign;
   spec.lease = std::shared_ptr<multiraft::LeaderLease>(view->peer, &view->peer->lease);
+  spec.shown_log = std::shared_ptr<multiraft::ShownLog>(view->peer, &view->peer->log);
   spec.delegate = std::make_unique<RegionPeer>(self, view, view->peer, peer_environment_);
   spec.state_machine = MakeStateMachine(self, view->region, view->peer);
   host_->AddGroup(std::move(spec));
@@ -108,6 +109,7 @@ void RegionManager::AddUninitialized(RegionId region_id, PeerId peer) {
   spec.region_id = region_id;
   spec.peer_id = peer;
   spec.lease = std::shared_ptr<multiraft::LeaderLease>(published, &published->lease);
+  spec.shown_log = std::shared_ptr<multiraft::ShownLog>(published, &published->log);
   spec.delegate = std::make_unique<RegionPeer>(self, nullptr, published, peer_environment_);
   spec.state_machine = MakeStateMachine(self, std::nullopt, published);
   host_->AddGroup(std::move(spec));

@@ -86,6 +86,9 @@ class RegionManager final : public multiraft::Tenant {
   absl::Status Busy() const override;
   absl::Status Stalled(RegionId id) const override { return errors::NotLeader(id, nullptr); }
   void OnMessageToUnknownGroup(net::Envelope envelope) override;
+  bool IsRoutine(std::string_view command) const override {
+    return RegionPeer::IsRoutine(command, *peer_environment_.room);
+  }
 
   RegionIndex& index() { return *deps_.index; }
 

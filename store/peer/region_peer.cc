@@ -103,6 +103,11 @@ absl::Status RegionPeer::CheckProposal(const multiraft::Proposal& proposal) {
   return CheckSplit(region, *split);
 }
 
+bool RegionPeer::IsRoutine(std::string_view command, DiskRoom& room) {
+  return !command.starts_with(static_cast<char>(CommandKind::kSplit)) &&
+         !command.starts_with(static_cast<char>(CommandKind::kMerge)) && room.AcceptsAll();
+}
+
 absl::Status RegionPeer::NotLeader(PeerId leader) const {
   if (view_ == nullptr) return errors::RegionNotInitialized(self_.region_id);
   return errors::NotLeader(self_.region_id, view_->region.FindPeer(leader));

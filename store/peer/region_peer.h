@@ -71,6 +71,9 @@ class RegionPeer final : public multiraft::PeerDelegate {
   RegionPeer(PeerIdentity self, RegionViewPtr view, std::shared_ptr<PublishedPeer> published,
              const RegionPeerEnvironment& environment);
 
+  // As Tenant::IsRoutine. It follows CheckProposal, AcceptMessage and OutlivesSnapshots.
+  static bool IsRoutine(std::string_view command, DiskRoom& room);
+
   void OnStart(multiraft::PeerHandle* handle) override;
   absl::Status CheckProposal(const multiraft::Proposal& proposal) override;
   absl::Status NotLeader(PeerId leader) const override;
@@ -89,12 +92,12 @@ class RegionPeer final : public multiraft::PeerDelegate {
   void OnRoleChange(const raft::SoftState& state, Term term) override;
   void OnLeaderReady(Term term) override;
   void OnApplied(std::unique_ptr<multiraft::AppliedEffect> effect) override;
-  void OnProgress(Index commit, Index applied) override { published_->ShowLog(commit, applied); }
   void OnConfChanged(const raft::ConfState& conf_state) override;
   bool MayHibernate() const override;
   void OnWake() override { HearMembers(); }
   void OnTick() override;
   env::Instant NextTick() const override;
+  bool WouldWriteAdvanceTick() const override;
   void OnStop() override;
 
   // Another store reports that this peer was removed.

@@ -50,7 +50,7 @@ bool RegionPeer::MayHibernate() const {
 
 void RegionPeer::OnTick() {
   if (destroying_) return;
-  published_->ShowLog(handle_->node().commit(), handle_->applied());
+  published_->log.Show(handle_->node().commit(), handle_->applied());
   // Raft hands over a snapshot that it has accepted only at the end of the round, after this tick.
   const raft::RawNode& node = handle_->node();
   if (!node.HasReady() || node.commit() <= handle_->applied()) snapshots_.DropUntaken();
@@ -75,6 +75,8 @@ env::Instant RegionPeer::NextTick() const {
                                 !followers_.IsSettled(*handle_);
   return needs_inspection ? std::min(report_.next, inspection_.next) : report_.next;
 }
+
+bool RegionPeer::WouldWriteAdvanceTick() const { return leads() && NextTick() > inspection_.next; }
 
 void RegionPeer::HearMembers() {
   now_ = env_.clock->Now();

@@ -35,11 +35,11 @@ absl::Status NotAppliedHere(RegionId region_id) {
 RegionStateMachine::RegionStateMachine(PeerIdentity self, std::optional<Region> region,
                                        engine::KvEngine* engine, StateInstaller* installer,
                                        HashSink* hashes, std::shared_ptr<PublishedPeer> published)
-    : self_(self),
+    : published_(std::move(published)),
+      self_(self),
       engine_(engine),
       installer_(installer),
       hashes_(hashes),
-      published_(std::move(published)),
       region_(std::move(region)) {
   if (region_.has_value()) published_->Publish(region_->served_version());
 }
@@ -64,8 +64,15 @@ absl::StatusOr<CommandHeader> RegionStateMachine::Admit(std::string_view& comman
 
 multiraft::CommandResult RegionStateMachine::Apply(multiraft::ApplyContext& context,
                                                    std::string_view command) {
+  if (std::string_view body = command; write_version_.has_value()) {
+    const absl::StatusOr<CommandHeader> next = TakeCommandHeader(body);
+    if (next.ok() && next->kind == CommandKind::kWrite && next->version == write_version_)
+      return ApplyWrite(context, body, *published_);
+    write_version_.reset();
+  }
   const absl::StatusOr<CommandHeader> header = Admit(command);
   if (!header.ok()) return {header.status(), {}, nullptr};
+  if (header->kind == CommandKind::kWrite) write_version_ = header->version;
   if (header->kind != CommandKind::kIngest) replays_only_ingestions_ = false;
   multiraft::CommandResult result = Execute(context, *header, command);
   // Other commands may end in a write too, after they have read.
@@ -79,6 +86,7 @@ bool RegionStateMachine::NeedsIngestion(std::string_view command) const {
 
 void RegionStateMachine::Ingest(raft::EntryId at, std::string_view command) {
   CHECK_OK(Admit(command).status());
+  write_version_.reset();
   const auto ingest = DecodeIngest(command);
   CHECK_OK(ingest.status());
   if (!std::exchange(replays_only_ingestions_, true)) {
@@ -177,6 +185,7 @@ multiraft::CommandResult RegionStateMachine::ExecuteOnRanges(multiraft::ApplyCon
 multiraft::CommandResult RegionStateMachine::ApplyConfChange(multiraft::ApplyContext& context,
                                                              const raft::ConfChange& change) {
   multiraft::CommandResult result;
+  write_version_.reset();
   if (removed_) {
     result.status = NotAppliedHere(self_.region_id);
     return result;
@@ -206,6 +215,7 @@ void RegionStateMachine::DeferApplied(raft::EntryId applied) {
 
 multiraft::CommandResult RegionStateMachine::InstallSnapshot(const raft::Snapshot& snapshot) {
   multiraft::CommandResult result;
+  write_version_.reset();
   published_->Unpublish();
   if (safe_points_ != nullptr) safe_points_->CountDroppedReplica();
   auto meta = installer_->Install(snapshot, self_.peer_id);

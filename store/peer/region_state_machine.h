@@ -39,7 +39,7 @@ class SnapshotInstalledEffect final : public multiraft::AppliedEffect {
   const Index at;
 };
 
-class RegionStateMachine final : public multiraft::StateMachine {
+class alignas(64) RegionStateMachine final : public multiraft::StateMachine {
  public:
   // `region` is unset for a peer that waits for its first snapshot. The pointers must outlive the
   // machine; `hashes` may be null: then none is ever computed here.
@@ -52,11 +52,7 @@ class RegionStateMachine final : public multiraft::StateMachine {
   // The same: it refuses the keys of deleted keyspaces before they disappear.
   void SetCodec(const KeyCodec* codec) { codec_ = codec; }
 
-  void Prefetch() const override {
-    flotilla::Prefetch(&published_->applied, 192);
-    // An optional has its flag at the end.
-    flotilla::Prefetch(reinterpret_cast<const char*>(&region_ + 1) - 1);
-  }
+  void Prefetch() const override { PrefetchRange(&published_->log, &published_->traffic.scans); }
   multiraft::CommandResult Apply(multiraft::ApplyContext& context,
                                  std::string_view command) override;
   bool NeedsIngestion(std::string_view command) const override;
@@ -78,18 +74,23 @@ class RegionStateMachine final : public multiraft::StateMachine {
   multiraft::CommandResult ExecuteOnRanges(multiraft::ApplyContext& context, CommandKind kind,
                                            std::string_view command);
 
+  // A run of writes needs only these, which share a cache line.
+  const std::shared_ptr<PublishedPeer> published_;
+  // The version of the last command, if that was a write and was admitted. A write does not
+  // change the region, so the next one of this version is admitted too.
+  std::optional<uint64_t> write_version_;
+  // A crash would replay nothing but ingestions here. At first that is unknown: the split that has
+  // made the region may not be flushed.
+  bool replays_only_ingestions_ = false;
+
   const PeerIdentity self_;
   engine::KvEngine* const engine_;
   StateInstaller* const installer_;
   HashSink* const hashes_;
-  const std::shared_ptr<PublishedPeer> published_;
   SafePoints* safe_points_ = nullptr;
   const KeyCodec* codec_ = nullptr;
   // This peer was removed: its data are deleted and must not come back by what follows in the log.
   bool removed_ = false;
-  // A crash would replay nothing but ingestions here. At first that is unknown: the split that has
-  // made the region may not be flushed.
-  bool replays_only_ingestions_ = false;
   std::optional<Region> region_;
 };
 

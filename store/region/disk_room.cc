@@ -24,6 +24,13 @@ DiskRoom::DiskRoom(StoreId self, const disk::DiskReserve* reserve, metrics::Regi
           "flotilla_store_disk_full_refused_total",
           "Writes refused because the disk of this store or of a majority is full")) {}
 
+bool DiskRoom::AcceptsAll() {
+  if (IsFull()) return false;
+  if (has_taken_.load(std::memory_order_relaxed)) [[unlikely]]
+    has_taken_ = false;  // The next full disk has its whole reserve again.
+  return !others_full_.load(std::memory_order_relaxed);
+}
+
 absl::Status DiskRoom::CheckGrowth(const Region& region) {
   if (IsFull()) [[unlikely]] {
     refused_.Increment();
@@ -31,9 +38,7 @@ absl::Status DiskRoom::CheckGrowth(const Region& region) {
                                                 " has less free disk space than storage.reserve: "
                                                 "delete data, add a store, or enlarge the disk"));
   }
-  if (has_taken_.load(std::memory_order_relaxed)) [[unlikely]]
-    has_taken_ = false;  // The next full disk has its whole reserve again.
-  if (!others_full_.load(std::memory_order_relaxed)) [[likely]]
+  if (AcceptsAll()) [[likely]]
     return absl::OkStatus();
   const std::optional<StoreId> full = WhatStopsGrowth(region);
   if (!full.has_value()) return absl::OkStatus();

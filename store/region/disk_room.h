@@ -48,6 +48,8 @@ class DiskRoom {
   // As far as is known. While a disk is full regions do not hibernate: stores that refuse writes
   // because of it must learn when it has free space again.
   bool AllHaveRoom() const { return !IsFull() && !others_full_.load(std::memory_order_relaxed); }
+  // No write would be refused, and no message dropped.
+  bool AcceptsAll();
   // Must this message from another store be dropped, because it makes the log grow? `region`: null
   // while it is not known.
   bool Drops(const raft::MessageBody& body, const Region* region) const;

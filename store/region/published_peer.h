@@ -11,6 +11,7 @@
 
 #include "common/base/key_range.h"
 #include "common/multiraft/lease.h"
+#include "common/multiraft/shown_log.h"
 #include "store/region/load_samples.h"
 #include "store/region/recent_writes.h"
 #include "store/region/region.h"
@@ -125,9 +126,7 @@ struct PublishedPeer {
   // Identifies the term and region version for which the store's max-read timestamp is known to
   // cover all earlier reads of this region (concurrency/read_guard.h).
   std::atomic<uint64_t> max_ts_synced{0};
-  // The commit index and the applied index, as the raft worker saw them last.
-  std::atomic<uint64_t> committed{0};
-  std::atomic<uint64_t> applied{0};
+  multiraft::ShownLog log;
   // No entry beyond it is visible in the engine.
   std::atomic<uint64_t> applying{0};
   PeerTraffic traffic;
@@ -148,10 +147,6 @@ struct PublishedPeer {
     leader = now.value();
     term = in_term.value();
     if (is_self) led_term = in_term.value();
-  }
-  void ShowLog(Index now_committed, Index now_applied) {
-    committed.store(now_committed.value(), std::memory_order_release);
-    applied.store(now_applied.value(), std::memory_order_release);
   }
   void BeginApplying(uint64_t index) {
     if (applying.exchange(index) != index) traffic.mark.Set();

@@ -13,7 +13,7 @@ txn::Timestamp ReplicaMarks::SafeTs(const RegionView& view) const {
 
 txn::Timestamp ReplicaMarks::SafeTsOf(const Replica& replica, const RegionView& view) {
   if (!replica.IsOf(view)) return 0;
-  const uint64_t applied = view.peer->applied.load();
+  const uint64_t applied = view.peer->log.applied.load();
   txn::Timestamp safe_ts = replica.reached.safe_ts;
   for (const SafeMark& mark : {replica.ahead, replica.Quiet()}) {
     if (mark.index <= applied) safe_ts = std::max(safe_ts, mark.safe_ts);
@@ -50,7 +50,7 @@ txn::Timestamp ReplicaMarks::CountOrList(const RegionView& view) {
   const auto at = replicas_.find(view.region.id());
   const txn::Timestamp safe_ts = at == replicas_.end() ? 0 : SafeTsOf(at->second, view);
   if (safe_ts != 0 && at->second.shared != nullptr && at->second.shared->load() >= safe_ts &&
-      at->second.quiet.index <= view.peer->applied.load()) {
+      at->second.quiet.index <= view.peer->log.applied.load()) {
     at->second.is_counted = true;
     ++sharers_[at->second.shared.get()];
   } else {
@@ -87,7 +87,7 @@ void ReplicaMarks::Offer(const RegionView& view, SafeMark mark) {
   MutexLock lock(mutex_);
   Replica& replica = ReplicaOf(view);
   // A replica that lags keeps its mark until it gets there.
-  if (replica.ahead.index > view.peer->applied.load()) return;
+  if (replica.ahead.index > view.peer->log.applied.load()) return;
   replica.Reach(std::exchange(replica.ahead, mark));
 }
 
@@ -95,7 +95,7 @@ void ReplicaMarks::Share(const RegionView& view, uint64_t index,
                          std::shared_ptr<const SharedSafeTs> safe_ts) {
   MutexLock lock(mutex_);
   Replica& replica = ReplicaOf(view);
-  if (replica.quiet.index <= view.peer->applied.load()) replica.Reach(replica.Quiet());
+  if (replica.quiet.index <= view.peer->log.applied.load()) replica.Reach(replica.Quiet());
   replica.quiet.index = index;
   replica.shared = std::move(safe_ts);
 }

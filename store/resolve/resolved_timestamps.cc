@@ -193,7 +193,7 @@ bool ResolvedTimestamps::Examine(Candidate& candidate, LockCensus& census) {
   if (first.term == 0 || peer.applied_version.load() != view.region.version()) return false;
   // Memory locks first: one that is gone by now is in the engine.
   txn::Timestamp oldest = parts_.guard->OldestStartIn(view.region.id(), view.region.range());
-  const uint64_t visible = peer.applied.load();
+  const uint64_t visible = peer.log.applied.load();
   if (visible == 0 || candidate.unlocked_at != peer.applying.load()) {
     const uint64_t before = census.locks;
     const absl::Status status =

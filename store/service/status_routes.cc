@@ -94,9 +94,9 @@ void DescribeReplica(const RegionView& view, metrics::Samples& samples) {
   gauge("flotilla_region_leader", "1 if this store leads the region, else 0", Leads(view) ? 1 : 0);
   gauge("flotilla_region_term", "Raft term of the region", peer.term.load());
   gauge("flotilla_region_committed_index", "Commit index of the region's Raft log",
-        peer.committed.load());
+        peer.log.committed.load());
   gauge("flotilla_region_applied_index", "Applied index of the region's Raft log",
-        peer.applied.load());
+        peer.log.applied.load());
   counter("flotilla_region_read_keys_total", "Keys read from the region on this store",
           traffic.AllKeysRead());
   counter("flotilla_region_read_bytes_total", "Bytes read from the region on this store",

@@ -11,7 +11,7 @@ namespace {
 net::Envelope FrameOf(const net::Envelope& append) {
   net::FrameWriter writer;
   writer.Begin({net::FrameKind::kAppends, 1, 99});
-  writer.AddRow(append);
+  writer.AddRow(net::Row(append), net::RowBody::Of(append));
   return writer.Take(StoreId(1), StoreId(2), append.region_id);
 }
 

@@ -67,6 +67,7 @@ class KvStore final : public multiraft::Tenant {
   absl::Status GroupNotFound(RegionId region_id) const override;
   absl::Status Busy() const override;
   void OnMessageToUnknownGroup(net::Envelope envelope) override;
+  bool IsRoutine(std::string_view) const override { return true; }
 
  private:
   struct Group {

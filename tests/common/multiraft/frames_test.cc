@@ -27,7 +27,9 @@ struct NotingPeers final : FramedPeers {
   }
   bool TryTellCommit(const net::Row& row) override { return HasApplied(row); }
   void LearnCommit(const net::Row& row) override { committed.push_back(row.region_id.value()); }
-  void StepAcceptance(net::Envelope&& one) override { accepted.push_back(one.region_id.value()); }
+  void OnAccepted(const net::Row& row, StoreId) override {
+    accepted.push_back(row.region_id.value());
+  }
   void Watch(RegionId region_id) override { watched.insert(region_id.value()); }
   void Prefetch(RegionId, bool) override {}
 

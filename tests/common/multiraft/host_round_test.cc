@@ -27,7 +27,7 @@ class ProposalGathererTest : public ::testing::Test {
       gatherer_->Add(std::move(request));
     }
     size_t released = 0;
-    gatherer_->MaybeRelease(now_, commit_time_, [&](multiraft::ProposeRequest&) { ++released; });
+    gatherer_->MaybeRelease(now_, commit_time_, [&](auto requests) { released = requests.size(); });
     return released;
   }
 

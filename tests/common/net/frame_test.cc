@@ -34,7 +34,7 @@ raft::AppendRequest& RequestOf(Envelope& envelope) {
 Envelope FrameOf(const std::vector<Envelope>& appends) {
   FrameWriter writer;
   writer.Begin({FrameKind::kAppends, 2, 77});
-  for (const Envelope& append : appends) writer.AddRow(append);
+  for (const Envelope& append : appends) writer.AddRow(Row(append), RowBody::Of(append));
   return writer.Take(StoreId(1), StoreId(2), appends.front().region_id);
 }
 

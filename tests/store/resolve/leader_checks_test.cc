@@ -22,7 +22,7 @@ class LeaderChecksTest : public ::testing::Test {
     meta.add_peers()->set_id(2);
     const auto peer = std::make_shared<PublishedPeer>();
     peer->term = 5;
-    peer->applied = 7;
+    peer->log.applied = 7;
     return std::make_shared<const RegionView>(RegionView{Region(meta), meta.peers(0), peer});
   }
   // It carries the previous round's timestamp. The region joins with the first one.

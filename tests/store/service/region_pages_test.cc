@@ -27,8 +27,8 @@ RegionViewPtr MakeView(uint64_t id, uint64_t self_store) {
   const metapb::Peer self = meta.peers(static_cast<int>(self_store) - 1);
   auto published = std::make_shared<PublishedPeer>();
   published->leader = 10 * id + 1;
-  published->committed = 9;
-  published->applied = 8;
+  published->log.committed = 9;
+  published->log.applied = 8;
   published->approximate_bytes = 1000;
   return std::make_shared<const RegionView>(
       RegionView{Region(std::move(meta)), self, std::move(published)});
