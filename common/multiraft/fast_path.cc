@@ -11,6 +11,8 @@ namespace {
 
 // The entries that wait here are not in the entry cache, so they have a limit of their own.
 constexpr uint64_t kMaxWaitingBytes = 8 << 20;
+// It replaces the link to a draft's next proposal.
+constexpr uint32_t kAppended = ParkedPeer::kNone - 1;
 
 uint64_t MaxEntryBytes(const HostConfig& config) {
   const uint64_t of_window = std::min(
@@ -65,7 +67,8 @@ bool FastPath::HasRoomFor(uint64_t bytes) const {
 }
 
 void FastPath::Propose(std::span<ProposeRequest> requests,
-                       absl::FunctionRef<ParkedPeer*(RegionId)> find) {
+                       absl::FunctionRef<ParkedPeer*(RegionId)> find,
+                       absl::FunctionRef<void(ProposeRequest&)> leave) {
   next_proposal_.assign(requests.size(), ParkedPeer::kNone);
   ParkedPeer* peer = nullptr;
   for (uint32_t i = 0; i < requests.size(); ++i) {
@@ -91,6 +94,9 @@ void FastPath::Propose(std::span<ProposeRequest> requests,
       ProposeDraft(draft, requests);
   }
   drafts_.clear();
+  for (uint32_t i = 0; i < requests.size(); ++i) {
+    if (next_proposal_[i] != kAppended) leave(requests[i]);
+  }
 }
 
 void FastPath::ProposeDraft(const Draft& draft, std::span<ProposeRequest> requests) {
@@ -107,11 +113,11 @@ void FastPath::ProposeDraft(const Draft& draft, std::span<ProposeRequest> reques
   pending.since = round.now;
   pending.came = requests[draft.first].proposal.came;
   if (pending.came == env::Instant()) pending.came = round.now;
-  for (uint32_t i = draft.first; i != ParkedPeer::kNone; i = next_proposal_[i]) {
+  for (uint32_t i = draft.first; i != ParkedPeer::kNone;) {
     Proposal& proposal = requests[i].proposal;
     pending.waiters.push_back(
         {proposal.deadline, std::move(proposal.callback), std::move(proposal.settled)});
-    requests[i].region_id = RegionId();
+    i = std::exchange(next_proposal_[i], kAppended);
   }
 
   // No commit index beyond the applied one is sent: see the head of peer.h.

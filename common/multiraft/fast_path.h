@@ -33,9 +33,10 @@ class FastPath {
   std::unique_ptr<ParkedPeer> MaybePark(Peer& peer);
   void Resume(Peer& peer, std::unique_ptr<ParkedPeer> parked);
 
-  // Appends those of a round's proposals that it can, and clears their region ids. It takes all of
-  // a group's or none. `find` returns null for a group that is not parked.
-  void Propose(std::span<ProposeRequest> requests, absl::FunctionRef<ParkedPeer*(RegionId)> find);
+  // Appends a round's proposals, of each group all or none, and then passes the rest to `leave`.
+  // `find` returns null for a group that is not parked.
+  void Propose(std::span<ProposeRequest> requests, absl::FunctionRef<ParkedPeer*(RegionId)> find,
+               absl::FunctionRef<void(ProposeRequest&)> leave);
   // REQUIRES: the frame receiver is stepping `row`.
   bool TryAppend(ParkedPeer& peer, net::Envelope& row);
   bool TryAcknowledge(ParkedPeer& peer, const net::Row& row);

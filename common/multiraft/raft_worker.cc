@@ -85,10 +85,10 @@ void RaftWorker::ProposeGathered() {
   gatherer_.MaybeRelease(env_.round.now, env_.commit_time, [&](std::span<ProposeRequest> requests) {
     const env::Instant first_came = requests.front().proposal.came;
     env_.metrics->propose_seconds.Observe(env::Seconds(env_.round.now - first_came));
-    if (!IsBehind(1)) fast_path_.Propose(requests, [this](RegionId id) { return FindParked(id); });
-    for (ProposeRequest& request : requests) {
-      if (request.region_id != RegionId()) Propose(request);
-    }
+    const auto find = [this, is_behind = IsBehind(1)](RegionId region_id) {
+      return is_behind ? nullptr : FindParked(region_id);
+    };
+    fast_path_.Propose(requests, find, [this](ProposeRequest& request) { Propose(request); });
   });
 }
 

@@ -119,6 +119,16 @@ TEST_F(DiskRoomTest, AMajorityWithRoomIsNeeded) {
   EXPECT_EQ(RefusedFor(region), 0);
 }
 
+TEST_F(DiskRoomTest, WritesNeedTheirRegionsChecksWhileAnyDiskIsFull) {
+  EXPECT_TRUE(room_.AcceptsAll());
+  room_.Heard(StoreId(2), true);
+  EXPECT_FALSE(room_.AcceptsAll());
+  room_.Heard(StoreId(2), false);
+  EXPECT_TRUE(room_.AcceptsAll());
+  Leave(0);
+  EXPECT_FALSE(room_.AcceptsAll());
+}
+
 TEST_F(DiskRoomTest, EntriesAreTakenUntilTheReserveRunsLow) {
   const Region region = RegionOf(3);
   Leave(0);
