@@ -334,10 +334,9 @@ absl::StatusOr<std::unique_ptr<StoreCore>> StoreCore::Open(const StoreCoreOption
                                                            std::function<uint64_t()> used_bytes) {
   std::unique_ptr<StoreCore> core(
       new StoreCore(options, identity, dependencies, std::move(used_bytes)));
-  // A new store has no keys that could expire, and the previous release's PD tells no time.
+  // The previous release's PD tells no time.
   env::AdjustedClock* const time = dependencies.agreed_time;
-  if (time != nullptr && !time->is_set() &&
-      (options.generation <= 1 || options.cluster_version < kNewestClusterVersion)) {
+  if (time != nullptr && !time->is_set() && options.cluster_version < kNewestClusterVersion) {
     time->Set(time->WallMillis(), time->Now());
   }
   RETURN_IF_ERROR(core->OpenSnapshots(options.snapshot));

@@ -121,6 +121,24 @@ TEST_F(ClockTest, AStoreThatRestartsWithPdWaitsForTheTime) {
   }
 }
 
+// It may get replicas, and lead them, before the vote is decided.
+TEST_F(ClockTest, ANewStoreDoesNotTrustItsOwnClock) {
+  pd().Kill();
+  StoreNode& wrong = node(0);
+  Kill(wrong);
+  wrong.Wipe();
+  wrong.SetWallSkew(kWrongByMs);
+  for (const size_t other : {1, 2}) node(other).scheduler().HoldStage("heartbeat", true);
+  pd().Start(env::Random(2));
+  ASSERT_TRUE(RunUntil([&] { return cluster_->PdLeader() != nullptr; }));
+  Restart(wrong);
+  RunFor(seconds(1));
+  EXPECT_FALSE(wrong.agreed_time().is_set());
+  for (const size_t other : {1, 2}) node(other).scheduler().HoldStage("heartbeat", false);
+  ASSERT_TRUE(RunUntil([&] { return wrong.agreed_time().is_set(); }));
+  EXPECT_NEAR(wrong.agreed_time().WallMillis(), node(1).scheduler().WallMillis(), 2000);
+}
+
 TEST_F(ClockTest, WithoutAMajorityAStoreTakesNoTimeThatHasPassed) {
   Now();
   pd().Kill();
