@@ -21,7 +21,8 @@ bool Raft::MayPark() const {
       conf_.voters.size() > ParkedNode::kMaxFollowers + 1) {
     return false;
   }
-  return std::ranges::all_of(leader->tracker.all(), [last](const auto& member) {
+  const Tracker::Members& members = leader->tracker.all();
+  return std::all_of(members.begin(), members.end(), [last](const auto& member) {
     const Progress& progress = member.second;
     return progress.state() == ProgressState::kReplicate && progress.match() == last &&
            !progress.Paused();
