@@ -34,7 +34,12 @@ raft::AppendRequest& RequestOf(Envelope& envelope) {
 Envelope FrameOf(const std::vector<Envelope>& appends) {
   FrameWriter writer;
   writer.Begin({FrameKind::kAppends, 2, 77});
-  for (const Envelope& append : appends) writer.AddRow(Row(append), RowBody::Of(append));
+  for (const Envelope& append : appends) {
+    // The writer needs only the term of `last`, which a row without entries has too.
+    const raft::Message& message = append.message;
+    writer.AddRow({append.region_id, append.epoch, message.from, message.to, {message.term, {}}},
+                  RowBody::Of(append));
+  }
   return writer.Take(StoreId(1), StoreId(2), appends.front().region_id);
 }
 

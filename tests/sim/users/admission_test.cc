@@ -126,7 +126,7 @@ TEST_F(AdmissionTest, BelowCapacityANeighbourMakesNothingWait) {
 }
 
 TEST_F(AdmissionTest, AFloodDelaysNoReadAndALightWriterByNoFurtherSync) {
-  const Team& flood = Add({1, 300});
+  const Team& flood = Add({1, 400});
   const Team& reader = Add({1, 1, /*reads=*/true});
   const Team& light = Add({2, 1});
   RunSyncs(50);
