@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <set>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -301,11 +300,11 @@ bool ConsistencyChecker::IsOutdated(const Round& round) const {
   // The retry reports that there is no such region.
   if (view == nullptr) return true;
   if (HasTrustedVoter(view->region.meta()) != HasTrustedVoter(*round.region)) return true;
-  std::set<uint64_t> present;
-  for (const metapb::Peer& peer : view->region.meta().peers()) present.insert(peer.id());
-  const auto& asked = round.region->peers();
-  return std::any_of(asked.begin(), asked.end(), [&](const metapb::Peer& peer) {
-    return !round.reports.contains(PeerId(peer.id())) && !present.contains(peer.id());
+  return std::ranges::any_of(round.region->peers(), [&](const metapb::Peer& asked) {
+    if (round.reports.contains(PeerId(asked.id()))) return false;
+    const metapb::Peer* const present = view->region.FindPeer(PeerId(asked.id()));
+    // A new replica may have skipped the entry with its snapshot.
+    return present == nullptr || (asked.role() == metapb::Learner && IsVoter(*present));
   });
 }
 

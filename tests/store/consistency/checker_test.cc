@@ -27,7 +27,7 @@ class CheckerTest : public ::testing::Test, private multiraft::Replicator {
 
   CheckerTest() { AddRegion(7); }
 
-  void AddRegion(uint64_t id, uint64_t third_store = 3) {
+  void AddRegion(uint64_t id, uint64_t third_store = 3, metapb::PeerRole third = metapb::Voter) {
     metapb::Region meta;
     meta.set_id(id);
     meta.set_start_key("k" + std::to_string(id));
@@ -38,6 +38,7 @@ class CheckerTest : public ::testing::Test, private multiraft::Replicator {
       peer->set_id(10 * id + store);
       peer->set_store_id(store);
     }
+    meta.mutable_peers(2)->set_role(third);
     auto published = std::make_shared<PublishedPeer>();
     published->leader = 10 * id + 1;
     index_.Put({std::make_shared<const RegionView>(
@@ -190,6 +191,21 @@ TEST_F(CheckerTest, WhoWasRemovedIsNotWaitedFor) {
   RunFor(seconds(10));
   EXPECT_FALSE(outcome.done);
   // The replica moves from store 3 to store 4.
+  AddRegion(7, 4);
+  RunFor(seconds(3));
+  ASSERT_TRUE(outcome.done && outcome.result.ok());
+  EXPECT_EQ(proposed_.size(), 2u);
+  EXPECT_EQ(outcome.result->agreement, Agreement::kEqual);
+}
+
+// Its snapshot may have covered the entry that asked for the hash.
+TEST_F(CheckerTest, ASilentLearnerIsAskedAgainOnceItVotes) {
+  AddRegion(7, 4, metapb::Learner);
+  Outcome outcome;
+  Check(7, outcome);
+  RunFor(seconds(10));
+  EXPECT_FALSE(outcome.done);
+  hashes_[4] = 5;
   AddRegion(7, 4);
   RunFor(seconds(3));
   ASSERT_TRUE(outcome.done && outcome.result.ok());
