@@ -49,7 +49,7 @@ void AddOptions(CLI::App& app, Arguments& arguments) {
   app.add_flag("--keep-going", arguments.keep_going,
                "With one process: go on behind seeds that break a promise");
   app.add_option("--profile", arguments.profile,
-                 "swarm, storm, quiet, moments, transactions, recovery or lasting")
+                 "swarm, storm, quiet, moments, parked, transactions, recovery or lasting")
       ->capture_default_str();
   app.add_flag("--replay", arguments.replay, "Print all that happens in the seed, as it happens");
   app.add_flag("--messages", arguments.messages,

@@ -232,6 +232,20 @@ void DrawMoments(env::Random random, Plan& plan) {
   random.Chance(0.7) ? DrawMergeMoments(plan) : DrawHibernationMoments(plan);
 }
 
+// Lost messages and moving replicas would keep the regions awake.
+void DrawParked(Plan& plan) {
+  plan.clients = 4;
+  plan.keys = 40;
+  plan.max_client_pause = milliseconds(50);
+  plan.max_fault_pause = milliseconds(3000);
+  plan.store.core.host.hibernate_after_ticks = 1;
+  plan.store.core.host.max_hibernation_ticks = 600;
+  plan.network = {.max_delay = plan.network.max_delay};
+  pd::ScheduleConfig& schedule = plan.pd.replica.schedule;
+  schedule.balance_leaders = schedule.balance_regions = schedule.merge.enabled = false;
+  plan.faults.insert(plan.faults.end(), {{"isolate", 12}, {"split", 6}, {"mend", 30}});
+}
+
 // Few raw keys, so that the faults of regions hit transactional ones.
 void ConcentrateOnTransactions(env::Random& random, Plan& plan) {
   plan.stores = OneOf(random, {3, 3, 4});
@@ -262,7 +276,8 @@ void ConcentrateOnRecovery(Plan& plan) {
 }
 
 void DrawTransactions(env::Random random, Profile profile, Plan& plan) {
-  const bool is_mostly_raw = profile == Profile::kSwarm || profile == Profile::kMoments;
+  const bool is_mostly_raw =
+      profile == Profile::kSwarm || profile == Profile::kMoments || profile == Profile::kParked;
   if (is_mostly_raw && !random.Chance(0.15)) return;
   plan.txn = {.clients = 2,
               .slots = 2,
@@ -335,12 +350,13 @@ absl::StatusOr<Profile> ProfileOf(std::string_view name) {
   if (name == "storm") return Profile::kStorm;
   if (name == "quiet") return Profile::kQuiet;
   if (name == "moments") return Profile::kMoments;
+  if (name == "parked") return Profile::kParked;
   if (name == "transactions") return Profile::kTransactions;
   if (name == "recovery") return Profile::kRecovery;
   if (name == "lasting") return Profile::kLasting;
   return absl::InvalidArgumentError(
-      fmt::format("there is no profile {}: take swarm, storm, quiet, moments, transactions, "
-                  "recovery or lasting",
+      fmt::format("there is no profile {}: take swarm, storm, quiet, moments, parked, "
+                  "transactions, recovery or lasting",
                   name));
 }
 
@@ -372,6 +388,7 @@ Plan Plan::Draw(uint64_t seed, Profile profile) {
   }
   // The profiles replace some of the sizes and faults above.
   if (profile == Profile::kMoments) DrawMoments(random.Fork("moments"), plan);
+  if (profile == Profile::kParked) DrawParked(plan);
   DrawTransactions(random.Fork("transactions"), profile, plan);
   DrawFeeds(profile, plan);
   FitMergesToSplits(plan);

@@ -27,6 +27,8 @@ enum class Profile {
   kQuiet,
   // Few, again and again: those that strike at a moment at which it is hard to be right.
   kMoments,
+  // Calm stretches between the faults, so that these meet writes on the fast path.
+  kParked,
   // Mostly transactions, on regions that split, merge and move, with some faults of the swarm.
   kTransactions,
   // Like the last with fewer transactions, and always with a standby, a log, a table and a

@@ -129,6 +129,15 @@ TEST(SimulationTest, StandbysAndLogsKeepTablesAndDatabases) {
   }
 }
 
+TEST(SimulationTest, FaultsMeetWritesOnTheFastPath) {
+  const uint64_t first = FromEnvironment("FLOTILLA_FIRST_SEED", 1);
+  const uint64_t seeds = 1 + FromEnvironment("FLOTILLA_SEEDS", 500) / 10;
+  for (uint64_t seed = first; seed < first + seeds; ++seed) {
+    const Report report = RunSeed(seed, Profile::kParked, seconds(20));
+    ASSERT_TRUE(report.violations.empty()) << TextOf(report);
+  }
+}
+
 TEST(SimulationTest, TransactionsAreAtomicAndIsolated) {
   const uint64_t first = FromEnvironment("FLOTILLA_FIRST_SEED", 1);
   const uint64_t seeds = 1 + FromEnvironment("FLOTILLA_SEEDS", 500) / 16;

@@ -5,6 +5,9 @@
 #include <memory>
 
 #include "common/env/clock.h"
+#include "store/format/command.h"
+#include "store/operation/merge.h"
+#include "store/operation/split.h"
 #include "tests/memory/memory_file_system.h"
 #include "tests/memory/memory_kv_engine.h"
 
@@ -32,6 +35,18 @@ TEST(RegionPeerTest, IsElectedBeforeItsFirstSnapshotIsInstalled) {
   EXPECT_EQ(published->term.load(), 7u);
   EXPECT_EQ(published->approximate_bytes.load(), 0u);
   EXPECT_FALSE(peer.CheckProposal({}).ok());
+}
+
+// Their checks need the region, and the commit of a split is synced.
+TEST(RegionPeerTest, SplitsAndMergesDoNotTakeTheFastPath) {
+  env::ManualClock clock;
+  env::MemoryFileSystem files;
+  metrics::Registry metrics;
+  const disk::DiskReserve reserve(&files, ".", 1000, &clock, &metrics);
+  DiskRoom room(StoreId(1), &reserve, &metrics);
+  EXPECT_TRUE(RegionPeer::IsRoutine(WriteCommand(3, 0).Take(), room));
+  EXPECT_FALSE(RegionPeer::IsRoutine(EncodeSplit({}), room));
+  EXPECT_FALSE(RegionPeer::IsRoutine(EncodeMerge({}), room));
 }
 
 }  // namespace
